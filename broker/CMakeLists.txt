@@ -1,7 +1,8 @@
-# Used by all folders.
+# Used by all other folders.
 gem_library(gem_broker_base
-    SOURCES definition.c half_names.c json.c messaging.c names.c partitions.c pulsar_codes.c recovery.c refusal.c schema.c settings.c shards.c
-        topic_identity.c turns.c typed_names.c
-    DEPENDS gem_meta_client gem_proto gem_runtime gem::jansson)
+    SOURCES names/staging_topics.c names/topic.c names/user_input.c
+        records/definition.c records/partitions.c records/recovery.c records/topic_identity.c
+        types/admin_reply.c types/messaging.c types/pulsar_codes.c types/refusal.c types/schema.c types/topic_loop.c types/topic_settings.c
+    DEPENDS gem_meta_client gem_proto gem_runtime gem_runtime_json)
 
 gem_folders(forms storage config auth cluster catalog topic balancer parts coordinators service backup standby health listeners http node proxy mqtt_front)

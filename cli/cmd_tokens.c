@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "broker/auth/tokens.h"
-#include "broker/json.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/unknown_word.h"
 #include "runtime/file.h"
+#include "runtime/json/json.h"
 #include "runtime/text/base64.h"
 #include "runtime/tls/tls_keys.h"
 
@@ -154,7 +154,7 @@ static rt_err claims_print(struct tool *tool, struct rt_buf *out) {
     json_t *claims = json_pack("{s:s}", "sub", tool->config.subject);
     uint64_t ends_s = rt_machine_wall_ns(tool->machine) / RT_NS_PER_S + seconds;
     if (expiry[0]) json_object_set_new(claims, "exp", json_integer((json_int_t)ends_s));
-    broker_json_print(claims, out);
+    rt_json_print(claims, out);
     json_decref(claims);
     return RT_OK;
 }
@@ -205,7 +205,7 @@ static bool has_form_of_token(const char *text) {
         json_t *value = NULL;
         size_t size = strcspn(text, ".");
         is_token = text[size] == '.' && !rt_base64_decode(RT_BYTES(text, size), &part) &&
-                   !broker_json_parse(rt_buf_bytes(&part), &value, NULL) && json_is_object(value);
+                   !rt_json_parse(rt_buf_bytes(&part), &value, NULL) && json_is_object(value);
         json_decref(value);
         rt_buf_fini(&part);
         text += size + (text[size] == '.');

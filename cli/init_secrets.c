@@ -10,12 +10,12 @@
 #include <string.h>
 
 #include "broker/auth/hashes.h"
-#include "broker/json.h"
 #include "cli/init_plan.h"
 #include "cli/servers/broker_login.h"
 #include "cli/shared/password.h"
 #include "runtime/file.h"
 #include "runtime/host.h"
+#include "runtime/json/json.h"
 #include "runtime/tls/tls_issue.h"
 #include "runtime/tls/tls_keys.h"
 
@@ -94,7 +94,7 @@ static rt_err first_users_print(struct secrets *self) {
     if (err) return err;
     json_t *users =
         json_pack("{s:{s:b, s:o}}", plan->config->user, "superuser", true, "password", password);
-    broker_json_print(users, &self->text);
+    rt_json_print(users, &self->text);
     rt_buf_print(&self->text, "\n");
     json_decref(users);
     return RT_OK;
@@ -228,7 +228,7 @@ static rt_err client_conf_ensure(struct secrets *self) {
     rt_err err = file_read(self, plan->folder, "client.conf", &present);
     if (!err) err = file_read(self, plan->folder, "first-users.json", &users);
     if (!err) err = file_read(self, plan->folder, "admin.password", &password);
-    if (!err) err = broker_json_parse(users, &parsed, &plan->why);
+    if (!err) err = rt_json_parse(users, &parsed, &plan->why);
     if (err) return rt_why_prefix(&plan->why, err, "client.conf");
     const char *user = json_object_iter_key(json_object_iter(parsed));
     const char *file = plan->config->password_file;

@@ -1,7 +1,7 @@
 # The ports, the buffers and the real machine behind them; runtime/sim is the simulated one.
 gem_library(gem_runtime
     SOURCES
-        accounts/accounts.c accounts/quota.c accounts/turns.c address.c arena.c budget.c bytes.c cgroup.c codec.c dir.c err.c escape.c fetch.c file.c frame.c hash.c heap.c kv.c
+        accounts/accounts.c accounts/fair_queue.c accounts/quota.c accounts/turns.c address.c arena.c budget.c bytes.c cgroup.c codec.c dir.c err.c escape.c fetch.c file.c frame.c hash.c heap.c kv.c
         log.c log_format.c log_repeats.c loop.c machine.c mem.c nng_socket.c random.c slab.c slice_queue.c stream.c stream_budget.c
         stream_inproc.c stream_input.c stream_limits.c stream_listen.c stream_output.c timer.c utf8.c work.c
         ip.c proxy_header.c stream_proxy.c http/http_peer.c
@@ -45,6 +45,8 @@ gem_library(gem_runtime_kv
     DEPENDS gem::rocksdb)
 gem_link(gem_runtime_kv gem_runtime)
 gem_link(gem_runtime gem_runtime_kv)
+
+gem_library(gem_runtime_json SOURCES json/json.c DEPENDS gem_runtime gem::jansson)
 
 gem_library(gem_runtime_crypt SOURCES digest/password_hash.c DEPENDS gem_runtime gem::crypt)
 

@@ -34,7 +34,7 @@ MAY_INCLUDE = {
 # Folder: its subfolders, from the bottom up. Each may include those in front of it; "." stands for
 # the files of the folder itself.
 ORDER = {
-    "runtime": (".", "accounts", "compression", "damage", "digest", "text", "config", "metrics", "login",
+    "runtime": (".", "accounts", "compression", "damage", "digest", "text", "json", "config", "metrics", "login",
                 "tls", "http", "real", "sim"),
     "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt", "amqp", "rocketmq"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "users", "status", "region", "bookie", "servers", "backup",
@@ -53,9 +53,9 @@ ORDER = {
     "broker/listeners/registry": ("formats", "."),
     "broker/http": ("call", "topics", "trace", "search", "functions", "namespaces", "stats", "transactions",
                     "cluster", "region", "deleted", "metrics", "console", "."),
-    "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
-               "coordinators", "service", "backup", "standby", "health", "listeners", "http", "node", "proxy",
-               "mqtt_front"),
+    "broker": ("names", "records", "types", "forms", "storage", "config", "auth", "cluster", "catalog", "topic",
+               "balancer", "parts", "coordinators", "service", "backup", "standby", "health", "listeners", "http",
+               "node", "proxy", "mqtt_front"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
 APART = {
@@ -73,7 +73,8 @@ APART = {
 }
 
 # All that a listener may include of broker/ and of the clients of other tiers, beside its own folder.
-SEAM = ("broker/service/", "broker/config/", "broker/forms/", "broker/listeners/", "proto/", "runtime/")
+SEAM = ("broker/service/", "broker/config/", "broker/forms/", "broker/names/", "broker/records/", "broker/types/",
+        "broker/listeners/", "proto/", "runtime/")
 PURE_AVRO = "broker/catalog/avro/avro.h"  # and the parser of Avro's schemas, which reaches nothing
 
 # Publishing over REST and the HTTP lookup serve clients, so SEAM holds for their files, too.
@@ -122,7 +123,7 @@ DOORS = {
     "zlib.h": ("runtime/codec.c", "runtime/compression/framing.c", "runtime/compression/gunzip.c"),
     "zstd*.h": ("runtime/codec.c", "runtime/compression/framing.c"),
     "jemalloc/*": ("runtime/*", "cli/*"),
-    "jansson*.h": ("broker/*", "cli/*", "k8s/keeper/*", "tests/*"),
+    "jansson*.h": ("runtime/json/*", "broker/*", "cli/*", "k8s/keeper/*", "tests/*"),
     "yaml.h": ("cli/apply/document.c",),
     "curl/*": ("runtime/real/fetch_*",),
     "roaring/*": ("broker/*",),
@@ -228,8 +229,7 @@ def check_apart(path, target, fail):
 
 def check_seam(path, target, fail):
     """A listener uses the service and nothing below it."""
-    is_broker_file = target.startswith("broker/") and member_of("broker", target) == "."
-    if is_broker_file or target.startswith(SEAM):
+    if target.startswith(SEAM):
         return
     if path.startswith("broker/listeners/") and target != PURE_AVRO:
         fail("a listener reaches topics, metadata and other brokers through broker/service/ only")

@@ -55,6 +55,9 @@ def check(root: Path, report: Report) -> None:
         count = sum(name.endswith(".c") for name in names)
         if count > SOURCES_MAX:
             report.error(folder, 1, f"has {count} sources; split it by subject (at most {SOURCES_MAX})")
+        if folder == "broker":
+            for name in sorted(name for name in names if name.endswith((".c", ".h"))):
+                report.error(f"broker/{name}", 1, "the root of broker/ has no sources; choose a folder")
         if PurePosixPath(folder).parts[0] != "tests":
             check_map(root, folder, names, report)
 

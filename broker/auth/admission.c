@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
-#include "broker/typed_names.h"
+#include "broker/names/user_input.h"
 
 rt_err broker_rules_are_admitted(const struct broker_config *config, struct rt_why *why) {
     if (config->authorizes) return RT_OK;

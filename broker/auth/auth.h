@@ -12,7 +12,7 @@
 #include "broker/auth/key_wait.h"
 #include "broker/auth/tokens.h"
 #include "broker/config/config.h"
-#include "broker/roles.h"
+#include "broker/types/roles.h"
 #include "meta/client/records.h"
 
 struct broker_auth;
@@ -53,7 +53,7 @@ struct broker_known_users *broker_auth_known_users(const struct broker_auth *aut
 void broker_auth_await_keys(const struct broker_auth *auth, struct broker_key_wait *wait,
                             struct rt_bytes token, broker_key_wait_fn *done);
 
-// `list` has further roles of the client (broker/roles.h), or is NULL. True for all roles if
+// `list` has further roles of the client (broker/types/roles.h), or is NULL. True for all roles if
 // authorization is off.
 bool broker_auth_is_superuser(const struct broker_auth *auth, const char *role, const char *list);
 // Valid for the calling loop.

@@ -1,7 +1,7 @@
 #include "broker/auth/decision.h"
 
 #include "broker/auth/owners.h"
-#include "broker/share_names.h"
+#include "broker/names/share_groups.h"
 #include <string.h>
 
 #include "broker/auth/origins.h"
@@ -10,12 +10,12 @@
 #include "broker/auth/rules/named_reader.h"
 #include "broker/auth/user.h"
 #include "broker/config/config.h"
-#include "broker/half_names.h"
-#include "broker/own_names.h"
-#include "broker/tenant_name.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/staging_topics.h"
+#include "broker/names/tenant.h"
 #include "runtime/text/comma_list.h"
 
-// A role, and the roles of its token (broker/roles.h) or NULL.
+// A role, and the roles of its token (broker/types/roles.h) or NULL.
 struct party {
     const char *role, *list;
     struct rt_ip host;

@@ -7,8 +7,8 @@
 #ifndef GEMINGA_BROKER_AUTH_GRANT_RECORDS_H
 #define GEMINGA_BROKER_AUTH_GRANT_RECORDS_H
 
-#include "broker/json.h"
 #include "meta/client/records.h"
+#include "runtime/json/json.h"
 
 struct grant_record;
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "broker/auth/owners.h"
-#include "broker/half_names.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/staging_topics.h"
 
 const char *broker_action_name(enum broker_action action) {
     static const char *const names[] = {[BROKER_LOOKUP] = "lookup",
@@ -37,7 +37,7 @@ void broker_grants_index(json_t *record) {
 // `list` is an array, or an object of broker_grants_index.
 static bool is_listed(const json_t *list, const char *text) {
     if (json_is_object(list)) return json_is_true(json_object_get(list, text));
-    return broker_json_has_text(list, text);
+    return rt_json_has_text(list, text);
 }
 
 static const json_t *member(const json_t *object, struct rt_bytes name) {

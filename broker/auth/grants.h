@@ -3,8 +3,8 @@
 #define GEMINGA_BROKER_AUTH_GRANTS_H
 
 #include "broker/auth/rules/question.h"
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
+#include "runtime/json/json.h"
 
 enum broker_action {
     BROKER_LOOKUP,    // permitted if the role may produce or consume

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/roles.h"
+#include "broker/types/roles.h"
 #include "runtime/text/base64.h"
 
 enum { TOKEN_SIZE_MAX = 64 << 10 };

@@ -4,7 +4,7 @@
 #define GEMINGA_BROKER_AUTH_JWT_H
 
 #include "broker/auth/tokens.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 struct jwt {
     json_t *header;

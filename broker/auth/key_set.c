@@ -36,7 +36,7 @@ struct issuer_discovery key_set_discovery_parse(struct rt_bytes document, bool r
                                                 struct rt_arena *arena) {
     struct issuer_discovery found = {0};
     json_t *parsed = NULL;
-    if (broker_json_parse(document, &parsed, NULL)) return found;
+    if (rt_json_parse(document, &parsed, NULL)) return found;
     const char *issuer = member_text(parsed, "issuer"), *url = member_text(parsed, "jwks_uri");
     if (issuer && is_one_word(rt_bytes_of(issuer)))
         found.issuer = rt_arena_optional_text(arena, issuer);
@@ -57,7 +57,7 @@ static bool signs_tokens(const json_t *jwk) {
     const char *use = member_text(jwk, "use"), *algorithm = member_text(jwk, "alg");
     const json_t *operations = json_object_get(jwk, "key_ops");
     return (!use || strcmp(use, "sig") == 0) && (!algorithm || key_set_allows(algorithm)) &&
-           (!operations || broker_json_has_text(operations, "verify"));
+           (!operations || rt_json_has_text(operations, "verify"));
 }
 
 static bool number_decode(const json_t *jwk, const char *name, struct rt_buf *number) {
@@ -97,7 +97,7 @@ static void keys_add(struct key_set *set, const json_t *jwks) {
 rt_err key_set_parse(struct key_set *set, struct rt_bytes document, struct rt_why *why) {
     json_t *parsed = NULL;
     *set = (struct key_set){0};
-    if (broker_json_parse(document, &parsed, NULL))
+    if (rt_json_parse(document, &parsed, NULL))
         return rt_why_set(why, RT_EPROTO, "the answer is no JSON");
     const json_t *jwks = json_object_get(parsed, "keys");
     size_t count = json_array_size(jwks);

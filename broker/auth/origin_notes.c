@@ -2,7 +2,7 @@
 
 #include "broker/auth/origins.h"
 #include "broker/auth/tables/edit.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
 #include "runtime/utf8.h"
@@ -146,7 +146,7 @@ static void request_post(const struct broker_auth *auth, const struct broker_nam
 
 // Returns the full name of the partitioned topic, if `topic` is a partition.
 static struct rt_bytes whole_of(const struct broker_name *topic) {
-    const size_t suffix = topic->local.size - broker_partitions_local(topic).size;
+    const size_t suffix = topic->local.size - broker_name_base_local(topic).size;
     return RT_BYTES(topic->full.data, topic->full.size - suffix);
 }
 
@@ -154,8 +154,8 @@ static void missing_add(json_t *change, const struct broker_name *target,
                         const struct broker_origins *known, const struct broker_origin *origin) {
     const bool is_named = origin->topic.full.size &&
                           rt_bytes_equal(origin->space, broker_name_namespace(target)) &&
-                          broker_rules_name_copy(broker_partitions_local(target),
-                                                 broker_partitions_local(&origin->topic));
+                          broker_rules_name_copy(broker_name_base_local(target),
+                                                 broker_name_base_local(&origin->topic));
     if (!is_named && !broker_origins_cover(known, origin))
         broker_origin_add(change, origin->text, origin->is_in_letters);
 }

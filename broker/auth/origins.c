@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "runtime/utf8.h"
 
 enum { NAME_BYTES_MAX = 64 << 10 };  // of all origins of a topic
@@ -43,7 +43,7 @@ static rt_err origins_parse(struct rt_bytes key, const json_t *json, struct rt_a
 const struct broker_table_form broker_origins_form = {.parse = origins_parse};
 
 struct rt_bytes broker_origins_key(const struct broker_name *topic) {
-    struct rt_bytes key = broker_partitions_local(topic);
+    struct rt_bytes key = broker_name_base_local(topic);
     if (key.size > BROKER_TABLE_KEY_BYTES_MAX)
         key.size = rt_utf8_valid_size(RT_BYTES(key.data, BROKER_TABLE_KEY_BYTES_MAX));
     return key;

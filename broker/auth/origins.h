@@ -14,8 +14,8 @@
 #define GEMINGA_BROKER_AUTH_ORIGINS_H
 
 #include "broker/auth/tables/tables.h"
-#include "broker/names.h"
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
+#include "broker/names/topic.h"
 
 struct broker_origin {
     struct rt_bytes text, space;

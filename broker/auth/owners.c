@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "broker/auth/own_login.h"
-#include "broker/half_names.h"
-#include "broker/json.h"
-#include "broker/mirror_names.h"
-#include "broker/partitions.h"
-#include "broker/share_names.h"
+#include "broker/names/mirrors.h"
+#include "broker/names/share_groups.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
+#include "runtime/json/json.h"
 #include "runtime/utf8.h"
 
 // NAMES
@@ -81,7 +81,7 @@ bool broker_group_description_wish(const struct broker_name *topic, struct rt_by
 
 bool broker_wish_shows_groups(const struct broker_access_request *wish) {
     return wish->topic && wish->action == BROKER_CONSUME &&
-           rt_bytes_equal(broker_partitions_local(wish->topic),
+           rt_bytes_equal(broker_name_base_local(wish->topic),
                           RT_BYTES_LITERAL("__consumer_offsets"));
 }
 
@@ -169,21 +169,21 @@ const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_o
 
 // The claim of a removed user.
 static bool is_closed(const json_t *claim) {
-    return strcmp(broker_json_text_of(claim, "role"), BROKER_OWN_ROLE) == 0;
+    return strcmp(rt_json_text_of(claim, "role"), BROKER_OWN_ROLE) == 0;
 }
 
 static bool precedes(const json_t *a, const json_t *b) {
     if (ms_of(a) != ms_of(b)) return ms_of(a) < ms_of(b);
     if (is_closed(a) != is_closed(b)) return is_closed(a);
-    return strcmp(broker_json_text_of(a, "cluster"), broker_json_text_of(b, "cluster")) < 0;
+    return strcmp(rt_json_text_of(a, "cluster"), rt_json_text_of(b, "cluster")) < 0;
 }
 
 // A name that was closed stays so, whichever of its clusters keeps it longest.
 static void claim_insert(json_t *claims, const json_t *former, const char *cluster,
                          const char *role, uint64_t ms) {
     if (is_closed(former) && ms == ms_of(former)) role = BROKER_OWN_ROLE;
-    json_t *claim = json_pack("{so so sI}", "role", broker_json_text(rt_bytes_of(role)), "cluster",
-                              broker_json_text(rt_bytes_of(cluster)), "ms", (json_int_t)ms);
+    json_t *claim = json_pack("{so so sI}", "role", rt_json_text(rt_bytes_of(role)), "cluster",
+                              rt_json_text(rt_bytes_of(cluster)), "ms", (json_int_t)ms);
     size_t at = 0;
     while (at < json_array_size(claims) && precedes(json_array_get(claims, at), claim)) at++;
     json_array_insert_new(claims, at, claim);
@@ -194,9 +194,9 @@ void broker_owner_claim_set(json_t **value, const char *cluster, const char *rol
     const json_t *others = json_object_get(former, "others");
     for (size_t i = 0; former && i <= json_array_size(others); i++) {
         const json_t *claim = i ? json_array_get(others, i - 1) : former;
-        const char *of = broker_json_text_of(claim, "cluster");
+        const char *of = rt_json_text_of(claim, "cluster");
         if (*of && strcmp(of, cluster) != 0)
-            claim_insert(claims, former, of, broker_json_text_of(claim, "role"), ms_of(claim));
+            claim_insert(claims, former, of, rt_json_text_of(claim, "role"), ms_of(claim));
     }
     if (role) claim_insert(claims, former, cluster, role, ms);
     *value = json_incref(json_array_get(claims, 0));

@@ -16,7 +16,7 @@ enum broker_owned_kind {
     BROKER_OWNED_KAFKA_GROUP = 'k',
     BROKER_OWNED_ROCKETMQ_GROUP = 'r',
     BROKER_OWNED_TRANSACTIONAL_ID = 't',
-    BROKER_OWNED_COMPANION = 'h'  // GROUP.TOPIC (broker/half_names.h)
+    BROKER_OWNED_COMPANION = 'h'  // GROUP.TOPIC (broker/names/staging_topics.h)
 };
 
 // The `client` of a question about a group of RocketMQ. Kafka's group of that name is another one.

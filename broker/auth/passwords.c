@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/auth/hashes.h"
-#include "broker/typed_names.h"
+#include "broker/names/user_input.h"
 #include "proto/decimal.h"
 #include "runtime/arena.h"
 #include "runtime/hash.h"

@@ -4,9 +4,9 @@
 #include "broker/auth/grant_records.h"
 #include "broker/auth/owners.h"
 #include "broker/auth/rule_index.h"
-#include "broker/partitions.h"
+#include "broker/names/tenant.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/shadow_record.h"
-#include "broker/tenant_name.h"
 #include "runtime/log.h"
 
 enum { SOURCES_MAX = 8 };  // of a shadow of a shadow, and so on
@@ -15,7 +15,7 @@ enum { SOURCES_MAX = 8 };  // of a shadow of a shadow, and so on
 rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
     struct rt_why why = {{0}};
     *record = NULL;
-    if (!data.size || !broker_json_parse(data, record, &why)) return RT_OK;
+    if (!data.size || !rt_json_parse(data, record, &why)) return RT_OK;
     rt_log_warn("broker", "could not read a record with permissions why=\"%s\"", why.text);
     return RT_ECORRUPT;
 }

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "broker/auth/user.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 struct broker_removal broker_removal_of(const struct broker_entry *entry) {
     json_t *value = NULL;
-    if (broker_json_parse(entry->text, &value, NULL)) return (struct broker_removal){0};
+    if (rt_json_parse(entry->text, &value, NULL)) return (struct broker_removal){0};
     const struct broker_removal removal = {.ms = json_integer_value(json_object_get(value, "ms")),
                                            .generation = broker_user_generation(value)};
     json_decref(value);

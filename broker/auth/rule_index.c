@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/mem.h"
 

@@ -119,7 +119,7 @@ static bool is_signed(const struct broker_tokens *tokens, const char *algorithm,
 // A claim is a string or a list of strings.
 static bool claim_has(const json_t *claim, const char *wanted) {
     if (json_is_string(claim)) return strcmp(json_string_value(claim), wanted) == 0;
-    return broker_json_has_text(claim, wanted);
+    return rt_json_has_text(claim, wanted);
 }
 
 static const char *claims_fault(const struct broker_tokens *tokens, const json_t *claims,

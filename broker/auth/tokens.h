@@ -22,7 +22,7 @@ struct broker_tokens {
 // The result of authentication.
 struct broker_identity {
     const char *role;       // allocated in the caller's arena
-    const char *role_list;  // as in broker/roles.h, in that arena; or NULL
+    const char *role_list;  // as in broker/types/roles.h, in that arena; or NULL
     uint64_t expires_s;     // since 1970; 0: never
     uint64_t password_id;   // of the password that proved the role; 0: none did
     struct rt_bytes method,

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "broker/auth/hashes.h"
-#include "broker/json.h"
-#include "broker/typed_names.h"
+#include "broker/names/user_input.h"
+#include "runtime/json/json.h"
 #include "runtime/utf8.h"
 
 enum { TAG_BYTES_MAX = 255 };
@@ -50,7 +50,7 @@ rt_err broker_user_find(const struct broker_tables *tables, struct rt_bytes name
     rt_err err = broker_tables_find(tables, BROKER_TABLE_USERS, RT_BYTES("", 0), name, &entry);
     *user = err ? NULL : entry->value;
     if (!password) return err;
-    if (!err && broker_json_parse(entry->text, &value, &why)) err = RT_ECORRUPT;
+    if (!err && rt_json_parse(entry->text, &value, &why)) err = RT_ECORRUPT;
     *password = json_incref(json_object_get(value, "password"));
     json_decref(value);
     return err;

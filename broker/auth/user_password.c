@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "broker/auth/hashes.h"
-#include "broker/json.h"
 #include "runtime/digest/password_hash.h"
+#include "runtime/json/json.h"
 #include "runtime/mem.h"
 #include "runtime/work.h"
 
@@ -43,8 +43,8 @@ struct rt_bytes broker_password_scram(const json_t *password,
 // With the id 0 this is a new password.
 static json_t *password_new(uint64_t id, struct rt_bytes hash, struct rt_bytes other) {
     json_t *password = json_pack("{sI so}", "id", (json_int_t)(id ? id : broker_hash_id(hash)),
-                                 "hash", broker_json_text(hash));
-    if (other.size) json_object_set_new(password, "other", broker_json_text(other));
+                                 "hash", rt_json_text(hash));
+    if (other.size) json_object_set_new(password, "other", rt_json_text(other));
     return password;
 }
 

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "bookie/client/cut.h"
-#include "broker/json.h"
 #include "runtime/backoff.h"
 #include "runtime/digest/siphash.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
 
@@ -97,7 +97,7 @@ struct stored_call {
 static struct stored_call call_find(const struct backup_cut *cut) {
     struct stored_call found = {.node = backup_tree_find(&cut->tree, BACKUP_CALL_PATH)};
     json_t *value = NULL;
-    if (found.node && (broker_json_parse(rt_buf_bytes(&found.node->data), &value, NULL) ||
+    if (found.node && (rt_json_parse(rt_buf_bytes(&found.node->data), &value, NULL) ||
                        json_unpack(value, "{s:I, s:i, s?b}", "attempt", &found.attempt, "stage",
                                    &found.stage, "series", &found.is_series)))
         found.attempt = 0;
@@ -193,7 +193,7 @@ static struct backup_answer *answer_parse(const struct backup_node *node) {
     struct backup_answer *answer = RT_NEW(struct backup_answer);
     json_t *value = NULL;
     const char *broker;
-    if (broker_json_parse(rt_buf_bytes(&node->data), &value, NULL)) return answer;
+    if (rt_json_parse(rt_buf_bytes(&node->data), &value, NULL)) return answer;
     if (json_unpack(value, "{s:I, s:i, s:s, s:i, s:i, s?I, s?b}", "attempt", &answer->attempt,
                     "stage", &answer->stage, "broker", &broker, "loops", &answer->loops, "parts",
                     &answer->parts, "since", &answer->since, "grown", &answer->has_grown))

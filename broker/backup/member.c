@@ -2,7 +2,7 @@
 
 #include "bookie/client/cut.h"
 #include "broker/backup/records.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // A part stays below the 1 MiB that Apache ZooKeeper accepts.
 enum { PART_ENDS = 30000, RETRY_MS = 1000 };
@@ -79,11 +79,11 @@ static bool part_print(struct backup_member *self) {
 static void answer_print(struct backup_member *self) {
     json_t *value =
         json_pack("{s:I, s:i, s:o, s:i, s:i, s:I, s:b}", "attempt", (json_int_t)self->attempt,
-                  "stage", (int)self->stage, "broker", broker_json_text(rt_bytes_of(self->broker)),
+                  "stage", (int)self->stage, "broker", rt_json_text(rt_bytes_of(self->broker)),
                   "loops", (int)self->count, "parts", (int)self->parts, "since",
                   (json_int_t)self->since, "grown", self->has_grown);
     rt_buf_print(&self->path, BACKUP_ANSWERS "%s-%u", self->broker, self->index);
-    broker_json_print(value, &self->data);
+    rt_json_print(value, &self->data);
     json_decref(value);
     self->is_told = true;
     if (self->stage > BACKUP_PAUSE) rt_buf_fini(&self->ends);
@@ -141,7 +141,7 @@ static void call_obey(struct backup_member *self, struct rt_bytes text) {
     json_t *call = NULL;
     json_int_t attempt = 0;
     int stage = BACKUP_OFF, is_series = false, is_partial = false;
-    if (broker_json_parse(text, &call, NULL) ||
+    if (rt_json_parse(text, &call, NULL) ||
         json_unpack(call, "{s:I, s:i, s?b, s?b}", "attempt", &attempt, "stage", &stage, "series",
                     &is_series, "partial", &is_partial) ||
         stage <= BACKUP_OFF || stage > BACKUP_RESUME)

@@ -39,7 +39,7 @@ static void on_other_read(struct meta_record_op *op, rt_err err) {
     json_t *other = NULL;
     if (err == RT_ENOTFOUND) return create(self);
     if (err || self->is_lost) return end(self, err);
-    if (broker_json_parse(op->data, &other, NULL)) other = NULL;
+    if (rt_json_parse(op->data, &other, NULL)) other = NULL;
     const char *broker = json_string_value(json_object_get(other, "broker"));
     bool is_former = self->step == OBJECTS || op->made_ms < self->alone_since_ms ||
                      (broker && strcmp(broker, self->broker) == 0);
@@ -91,7 +91,7 @@ void backup_pin_open(struct backup_pin *self, const struct meta_client_options *
         rt_panic("the servers of an open session are malformed: %s", self->why.text);
     self->records = meta_records_open(self->loop, self->client);
     self->is_busy = self->needs_objects = true;
-    broker_json_print(progress, &self->text);
+    rt_json_print(progress, &self->text);
     create(self);
 }
 
@@ -140,7 +140,7 @@ void backup_pin_report(struct backup_pin *self, const json_t *progress) {
                                   -1, on_side_done);
     }
     rt_buf_clear(&self->text);
-    broker_json_print(progress, &self->text);
+    rt_json_print(progress, &self->text);
     meta_record_write(self->records, &self->side, rt_bytes_of(self->path),
                       rt_buf_bytes(&self->text), -1, on_side_done);
 }

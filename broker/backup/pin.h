@@ -9,8 +9,8 @@
 #ifndef GEMINGA_BROKER_BACKUP_PIN_H
 #define GEMINGA_BROKER_BACKUP_PIN_H
 
-#include "broker/json.h"
 #include "meta/client/records.h"
+#include "runtime/json/json.h"
 
 struct backup_pin {
     // Set by the owner, who zeroes all others.

@@ -3,12 +3,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/names.h"
-#include "broker/own_names.h"
-#include "broker/pulsar_codes.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/kept/kept.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
+#include "broker/types/pulsar_codes.h"
 #include "meta/client/records_mount.h"
 #include "proto/pulsar/schema_records.h"
 

@@ -27,8 +27,8 @@ static void on_policies(struct topic_policies_ask *ask, rt_err err) {
     struct backup_reader *self = rt_container_of(ask, struct backup_reader, ask);
     const struct backup_job *job = self->job;
     json_t *space = NULL, *topic = NULL;
-    if (broker_json_parse(self->space.data, &space, NULL)) space = NULL;
-    if (err || broker_json_parse(rt_buf_bytes(&ask->record), &topic, NULL)) topic = NULL;
+    if (rt_json_parse(self->space.data, &space, NULL)) space = NULL;
+    if (err || rt_json_parse(rt_buf_bytes(&ask->record), &topic, NULL)) topic = NULL;
     rt_buf_fini(&ask->record);
     const struct offload_layers layers = {.topic = json_object_get(topic, "offloadPolicies"),
                                           .space = space,

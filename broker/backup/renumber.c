@@ -6,16 +6,16 @@
 
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/config/log_configs.h"
-#include "broker/partitions.h"
+#include "broker/names/restored_topics.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/restored_commits.h"
-#include "broker/pulsar_codes.h"
-#include "broker/restored_names.h"
+#include "broker/records/partitions.h"
+#include "broker/records/topic_identity.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic_identity.h"
+#include "broker/types/pulsar_codes.h"
 
 #define QUEUE_FORMER "geminga.queueFormer"  // broker/service/backlogs/placing.c
 

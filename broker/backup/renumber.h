@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_BACKUP_RENUMBER_H
 #define GEMINGA_BROKER_BACKUP_RENUMBER_H
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "proto/pulsar/managed_ledger.h"
 
 #define BACKUP_SCHEMAS_ROOT "/schemas/"

@@ -74,8 +74,8 @@ json_t *backup_run_describe(const struct backup_run *self) {
     uint64_t uploaded = manifest->uploaded_bytes + manifest->snapshot_size + self->manifest_size;
     json_t *value =
         json_pack("{s:I, s:o, s:o, s:I, s:s, s:I, s:I}", "run", (json_int_t)self->number, "broker",
-                  broker_json_text(rt_bytes_of(self->host->broker)), "to",
-                  broker_json_text(rt_bytes_of(self->options.url)), "beganMs",
+                  rt_json_text(rt_bytes_of(self->host->broker)), "to",
+                  rt_json_text(rt_bytes_of(self->options.url)), "beganMs",
                   (json_int_t)self->began_ms, "phase", self->phase, "newBytes",
                   (json_int_t)(self->upload.plan ? self->plan.new_bytes : 0), "readBytes",
                   (json_int_t)self->upload.read_bytes);
@@ -87,14 +87,14 @@ json_t *backup_run_describe(const struct backup_run *self) {
                       "ledgers", (json_int_t)manifest->ledger_count, "uploadedBytes",
                       (json_int_t)uploaded, "deletedBackups", (json_int_t)self->deleted_backups));
     if (self->err && !self->is_stored)
-        json_object_set_new(value, "error", broker_json_text(rt_bytes_of(self->why.text)));
+        json_object_set_new(value, "error", rt_json_text(rt_bytes_of(self->why.text)));
     else if (self->is_stored && self->gaps.text[0])
-        json_object_set_new(value, "error", broker_json_text(rt_bytes_of(self->gaps.text)));
+        json_object_set_new(value, "error", rt_json_text(rt_bytes_of(self->gaps.text)));
     const char *first = self->warning.text, *second = self->unpruned.text;
     if (self->is_stored && (first[0] || second[0])) {
         struct rt_buf text = {0};
         rt_buf_print(&text, "%s%s%s", first, first[0] && second[0] ? "; " : "", second);
-        json_object_set_new(value, "warning", broker_json_text(rt_buf_bytes(&text)));
+        json_object_set_new(value, "warning", rt_json_text(rt_buf_bytes(&text)));
         rt_buf_fini(&text);
     }
     return value;

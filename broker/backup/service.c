@@ -62,7 +62,7 @@ static uint64_t number_of(const json_t *object, const char *name) {
 
 static json_t *object_parse(const struct meta_record_op *op, rt_err err) {
     json_t *value = NULL;
-    if (!err && !broker_json_parse(op->data, &value, NULL) && json_is_object(value)) return value;
+    if (!err && !rt_json_parse(op->data, &value, NULL) && json_is_object(value)) return value;
     json_decref(value);
     return json_object();
 }
@@ -112,8 +112,7 @@ static void status_change(const struct backup_service *self, json_t *status) {
         json_object_set(status, "scheduledSinceMs", json_object_get(result, "beganMs"));
     failures = is_whole ? 0 : (json_int_t)number_of(status, "scheduledFailures") + 1;
     json_object_set_new(status, "scheduledFailures", json_integer(failures));
-    json_object_set_new(status, "scheduledError",
-                        json_string(broker_json_text_of(result, "error")));
+    json_object_set_new(status, "scheduledError", json_string(rt_json_text_of(result, "error")));
     if (!number_of(result, "id")) return;
     if (is_whole) json_object_set(status, "scheduledMs", json_object_get(result, "beganMs"));
     json_object_set(status, "scheduledUrl", json_object_get(result, "to"));
@@ -136,7 +135,7 @@ static void on_status_read(struct meta_record_op *op, rt_err err) {
     if ((err && err != RT_ENOTFOUND) || self->is_stopped) return on_stored(op, err);
     json_t *status = object_parse(op, err);
     status_change(self, status);
-    broker_json_print(status, &text);
+    rt_json_print(status, &text);
     json_decref(self->status);
     self->status = status;
     if (err)
@@ -158,7 +157,7 @@ static void request_answer(struct backup_service *self, rt_err err, json_t *run)
     if (!request) return;
     self->request = NULL;
     request->run = run;
-    rt_why_write(&request->why, "%s", broker_json_text_of(run, "error"));
+    rt_why_write(&request->why, "%s", rt_json_text_of(run, "error"));
     request->begun(request, err);
 }
 
@@ -178,11 +177,10 @@ static void retry_later(struct backup_service *self) {
 
 static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
     struct backup_service *self = rt_container_of(host, struct backup_service, host);
-    const char *to = broker_json_text_of(result, "to"),
-               *warning = broker_json_text_of(result, "warning");
+    const char *to = rt_json_text_of(result, "to"), *warning = rt_json_text_of(result, "warning");
     if (err)
         rt_log_warn("backup", "a backup has failed to=%s: %s", to,
-                    broker_json_text_of(result, "error"));
+                    rt_json_text_of(result, "error"));
     else
         rt_log_info("backup",
                     "a backup is complete to=%s id=%" PRIu64 " uploaded_bytes=%" PRIu64
@@ -267,7 +265,7 @@ static rt_err key_renew(struct backup_service *self, struct rt_why *why) {
 }
 
 bool backup_service_has_used(const struct backup_service *self, const char *url) {
-    return strcmp(broker_json_text_of(self->status, "scheduledUrl"), url) == 0;
+    return strcmp(rt_json_text_of(self->status, "scheduledUrl"), url) == 0;
 }
 
 static rt_err run_begin(struct backup_service *self, struct backup_request *request,
@@ -314,7 +312,7 @@ static bool is_due(const struct backup_service *self) {
         offload_custody_state(self->options.storage->offload) != OFFLOAD_CUSTODY_HELD ||
         offload_custody_is_watching(self->options.storage->offload))
         return false;
-    return strcmp(broker_json_text_of(self->status, "scheduledUrl"),
+    return strcmp(rt_json_text_of(self->status, "scheduledUrl"),
                   self->options.config->backup.url) != 0 ||
            (now_ms > last_ms ? now_ms - last_ms : last_ms - now_ms) >= interval_s(self) * 1000;
 }
@@ -379,7 +377,7 @@ struct backup_state backup_service_state(const struct backup_service *self) {
     if (!state.interval_s) return state;
     // A backup to another place does not make up for the schedule.
     state.failures = number_of(self->status, "scheduledFailures");
-    state.error = broker_json_text_of(self->status, "scheduledError");
+    state.error = rt_json_text_of(self->status, "scheduledError");
     state.since_ms = number_of(self->status, "scheduledMs");
     if (!state.since_ms) state.since_ms = number_of(self->status, "scheduledSinceMs");
     if (!state.since_ms) state.since_ms = self->opened_ms;

@@ -71,7 +71,7 @@ struct store_trial_state {
 // A key of one driver takes precedence over the general one, also if only broker.conf has it.
 static rt_err effect_check(const json_t *values, const char *name, const char *in_effect,
                            struct rt_why *why) {
-    const char *wanted = broker_json_text_of(values, name);
+    const char *wanted = rt_json_text_of(values, name);
     if (!*wanted || strcmp(wanted, in_effect) == 0) return RT_OK;
     return rt_why_set(why, RT_EINVAL,
                       "%s would have no effect, because the driver's own key (s3… or gcs…) is "

@@ -72,7 +72,7 @@ static void step_delete(struct broker_load_history *history) {
 static bool is_split(struct rt_bytes policies, const char *path) {
     struct broker_range range;
     json_t *record = NULL;
-    if (broker_json_parse(policies, &record, NULL)) return false;
+    if (rt_json_parse(policies, &record, NULL)) return false;
     const json_t *bundles = json_object_get(record, "bundles");
     bool is_gone = broker_bundles_count(bundles) &&
                    broker_range_parse(strrchr(path, '/') + 1, &range) &&
@@ -108,7 +108,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     const char *bundle = name_in(history->step->path, bundles_root);
     json_t *record = NULL;
-    if (!err && bundle && !broker_json_parse(op->data, &record, NULL))
+    if (!err && bundle && !rt_json_parse(op->data, &record, NULL))
         broker_load_averages_take(&history->peers->cluster, bundle, record,
                                   rt_loop_now(history->loop));
     json_decref(record);

@@ -7,12 +7,12 @@
 #define GEMINGA_BROKER_CONFIG_CONFIG_H
 
 #include "broker/config/listeners.h"
-#include "broker/json.h"
-#include "broker/settings.h"
 #include "broker/storage/log/record_writer.h"
+#include "broker/types/topic_settings.h"
 #include "meta/client/security.h"
 #include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/config/config.h"
+#include "runtime/json/json.h"
 #include "runtime/tls.h"
 
 // Assignment and movement of bundles (loadBalancer...). Numbers have the units of broker.conf.

@@ -8,7 +8,7 @@
 
 #include "broker/config/log_exemption.h"
 #include "broker/config/log_origin.h"
-#include "broker/topic_identity.h"
+#include "broker/records/topic_identity.h"
 #include "proto/decimal.h"
 
 enum { DAY_MS = 24 * 3600 * 1000, NUMBER_SIZE = 64, KEY_SIZE = 80 };

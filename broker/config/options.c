@@ -4,8 +4,8 @@
 
 #include "broker/config/config.h"
 #include "broker/config/foreign.h"
+#include "broker/names/user_input.h"
 #include "broker/storage/offload/settings.h"
-#include "broker/typed_names.h"
 #include "meta/client/security_options.h"
 #include "runtime/loop.h"
 

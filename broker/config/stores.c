@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 #include "runtime/mem.h"
 #include "runtime/small_file.h"
 
@@ -213,8 +213,8 @@ rt_err broker_stores_layer_now(struct rt_machine *machine, const struct broker_c
 
 static json_t *formers_of(const json_t *values) {
     json_t *formers = NULL;
-    const struct rt_bytes text = rt_bytes_of(broker_json_text_of(values, BROKER_FORMER_STORES));
-    if (!broker_json_parse(text, &formers, NULL) && json_is_array(formers)) return formers;
+    const struct rt_bytes text = rt_bytes_of(rt_json_text_of(values, BROKER_FORMER_STORES));
+    if (!rt_json_parse(text, &formers, NULL) && json_is_array(formers)) return formers;
     json_decref(formers);
     return json_array();
 }
@@ -233,18 +233,18 @@ static bool is_same_place(const json_t *one, const json_t *other) {
 }
 
 static bool stays(const json_t *before, const json_t *after, const char *name) {
-    return strcmp(broker_json_text_of(before, name), broker_json_text_of(after, name)) == 0;
+    return strcmp(rt_json_text_of(before, name), rt_json_text_of(after, name)) == 0;
 }
 
 rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why *why) {
     static const char secret[] = "s3ManagedLedgerOffloadCredentialSecret";
     if (is_same_place(before, after)) return RT_OK;
-    if (*broker_json_text_of(before, secret) && stays(before, after, secret) &&
+    if (*rt_json_text_of(before, secret) && stays(before, after, secret) &&
         !stays(before, after, "s3ManagedLedgerOffloadCredentialId"))
         return rt_why_set(why, RT_EINVAL,
                           "the ledgers in the former store need its secret in %s; put the new "
                           "store's secret into another file",
-                          broker_json_text_of(before, secret));
+                          rt_json_text_of(before, secret));
     json_t *formers = formers_of(before);
     struct rt_buf text = {0};
     for (size_t i = json_array_size(formers); i-- > 0;) {
@@ -252,8 +252,8 @@ rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why
     }
     json_array_insert_new(formers, 0, broker_stores_select(before, BROKER_OFFLOAD_PLACE));
     const bool fits = json_array_size(formers) <= FORMERS_MAX;
-    broker_json_print(formers, &text);
-    json_object_set_new(after, BROKER_FORMER_STORES, broker_json_text(rt_buf_bytes(&text)));
+    rt_json_print(formers, &text);
+    json_object_set_new(after, BROKER_FORMER_STORES, rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
     json_decref(formers);
     return fits ? RT_OK

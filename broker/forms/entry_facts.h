@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_FORMS_ENTRY_FACTS_H
 #define GEMINGA_BROKER_FORMS_ENTRY_FACTS_H
 
-#include "broker/messaging.h"
+#include "broker/types/messaging.h"
 #include "proto/pulsar/pulsar.h"
 
 struct broker_entry_facts {

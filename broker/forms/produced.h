@@ -4,7 +4,7 @@
 #define GEMINGA_BROKER_FORMS_PRODUCED_H
 
 #include "broker/forms/form.h"
-#include "broker/messaging.h"
+#include "broker/types/messaging.h"
 #include "runtime/slab.h"
 
 // A zeroed struct has only the limits of form.h.

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/kafka_names.h"
 #include "broker/health/findings.h"
+#include "broker/names/kafka.h"
 #include "runtime/mem.h"
 
 // A consumer may work on one message, or commit, for minutes. So it is first named in a note.
@@ -135,7 +135,7 @@ void health_group_print(const json_t *group, struct rt_buf *out) {
 // Takes the text, and releases it.
 static json_t *finding_add(json_t *list, const char *kind, struct rt_buf *text) {
     json_t *finding =
-        json_pack("{s:s, s:o}", "kind", kind, "text", broker_json_text(rt_buf_bytes(text)));
+        json_pack("{s:s, s:o}", "kind", kind, "text", rt_json_text(rt_buf_bytes(text)));
     json_array_append_new(list, finding);
     rt_buf_fini(text);
     return finding;

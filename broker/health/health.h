@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_HEALTH_HEALTH_H
 #define GEMINGA_BROKER_HEALTH_HEALTH_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 #define HEALTH_PATH "/admin/v2/health"
 #define HEALTH_ABSENT_PATH HEALTH_PATH "/absent-brokers"

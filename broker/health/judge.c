@@ -151,7 +151,7 @@ static void absences_check(json_t *problems, const struct health_facts *facts) {
             "Broker %s has ended without a shutdown, or is cut off. Start it, or look at its log. "
             "If it is gone for good:",
             id);
-        json_object_set_new(finding, "command", broker_json_text(rt_buf_bytes(&command)));
+        json_object_set_new(finding, "command", rt_json_text(rt_buf_bytes(&command)));
         rt_buf_fini(&command);
     }
 }

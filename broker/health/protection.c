@@ -132,7 +132,7 @@ static void settings_check(json_t *views, json_t *problems) {
 }
 
 void health_protection_check(const struct health_facts *facts, json_t *problems) {
-    const char *problem = broker_json_text_of(facts->pair, "problem");
+    const char *problem = rt_json_text_of(facts->pair, "problem");
     topics_check(facts->views, problems);
     backups_check(facts, problems);
     regions_check(facts->views, problems);

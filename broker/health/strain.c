@@ -69,7 +69,7 @@ static void command_add(json_t *finding, const char *words, const char *topic) {
     struct rt_buf command = {0};
     rt_buf_print(&command, "geminga admin %s ", words);
     rt_escape_shell_word(&command, rt_bytes_of(topic));
-    json_object_set_new(finding, "command", broker_json_text(rt_buf_bytes(&command)));
+    json_object_set_new(finding, "command", rt_json_text(rt_buf_bytes(&command)));
     rt_buf_fini(&command);
 }
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/health/findings.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 enum { ELECTION_MS = 3000, ELECTION_POLL_MS = 100, RETRY_MS = 1000 };
 enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };

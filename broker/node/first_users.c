@@ -2,7 +2,7 @@
 
 #include "broker/auth/hashes.h"
 #include "broker/auth/user.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
 #include "runtime/text_file.h"
@@ -74,7 +74,7 @@ static rt_err file_read(struct broker_first_users *self) {
     json_t *user;
     rt_loop_may_block(rt_loop_current());
     rt_err err = rt_text_file_read_now(machine, self->file, FILE_SIZE_MAX, &text, &self->why);
-    if (!err) err = broker_json_parse(rt_buf_bytes(&text), &self->users, &self->why);
+    if (!err) err = rt_json_parse(rt_buf_bytes(&text), &self->users, &self->why);
     rt_buf_fini(&text);
     if (err) return err;
     if (!json_object_size(self->users)) return rt_why_set(&self->why, RT_EINVAL, "it has no user");

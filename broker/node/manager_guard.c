@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 static void end(struct broker_manager_guard *guard, rt_err err, const char *problem) {
     struct rt_arena names = guard->names, record = guard->record;  // `problem` is in one of them
@@ -38,7 +38,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_manager_guard *guard = rt_container_of(op, struct broker_manager_guard, op);
     json_t *value = NULL;
     if (err && err != RT_ENOTFOUND) return end(guard, err, NULL);
-    if (err || broker_json_parse(op->data, &value, NULL)) return next(guard);
+    if (err || rt_json_parse(op->data, &value, NULL)) return next(guard);
     const char *manager = json_string_value(json_object_get(value, "loadManagerClassName"));
     const char *problem = manager ? problem_of(guard, manager) : NULL;
     json_decref(value);

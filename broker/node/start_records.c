@@ -1,6 +1,6 @@
 // The records that a broker loads before it serves. The steps run from the last to the first.
+#include "broker/names/former_standby.h"
 #include "broker/node/node_internal.h"
-#include "broker/standby_names.h"
 #include "runtime/log.h"
 
 // LOADING USERS AND RULES

@@ -13,9 +13,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/own_names.h"
-#include "broker/partitions.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/parts.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/record_codec.h"
 #include "broker/topic/entry.h"

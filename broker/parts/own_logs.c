@@ -1,6 +1,6 @@
-// Protects a log that a state machine numbers and trims itself (broker/machine_names.h). A foreign
-// entry would shift its numbers, and its entries have the messages of all tenants.
-#include "broker/machine_names.h"
+// Protects a log that a state machine numbers and trims itself (broker/names/state_topics.h). A
+// foreign entry would shift its numbers, and its entries have the messages of all tenants.
+#include "broker/names/state_topics.h"
 #include "broker/parts/parts.h"
 #include "broker/topic/topic.h"
 

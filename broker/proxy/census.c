@@ -22,7 +22,7 @@ static rt_err answer_parse(struct question *question) {
     const struct rt_http_response *response = &question->http.response;
     json_t *answer = NULL;
     if (response->status == 401 || response->status == 403) return RT_EACCESS;
-    if (response->status != 200 || broker_json_parse(rt_buf_bytes(&response->body), &answer, NULL))
+    if (response->status != 200 || rt_json_parse(rt_buf_bytes(&response->body), &answer, NULL))
         return RT_EPROTO;
     bool is_valid = question->parse(question->census, answer);
     json_decref(answer);

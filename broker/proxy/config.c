@@ -111,7 +111,7 @@ static rt_err headers_parse(struct proxy_config *config, struct rt_why *why) {
     json_t *all = NULL, *value = NULL;
     const char *name = NULL;
     size_t count = 0;
-    rt_err err = broker_json_parse(rt_bytes_of(config->response_headers), &all, why);
+    rt_err err = rt_json_parse(rt_bytes_of(config->response_headers), &all, why);
     if (!err && all && !json_is_object(all))
         err = rt_why_set(why, RT_EINVAL, "it is no JSON object");
     config->headers = rt_arena_zero(&config->arena, 2 * json_object_size(all) + 1, sizeof(char *));

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/names/user_input.h"
 #include "broker/proxy/config.h"
-#include "broker/typed_names.h"
 #include "runtime/ip.h"
 
 #define OPTION(key, field, kind, standard, text)                                 \

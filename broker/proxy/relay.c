@@ -142,7 +142,6 @@ json_t *proxy_relay_stats(const struct proxy_relay *relay) {
     return json_pack("{s:f, s:f, s:o, s:o}", "requestRate",
                      (double)(relay->total.reads - since->reads) / seconds, "byteRate",
                      (double)(relay->total.bytes - since->bytes) / seconds, "clientAddress",
-                     broker_json_text(rt_bytes_of(rt_conn_peer(&relay->link.client->conn))),
-                     "brokerAddress",
-                     broker_json_text(rt_bytes_of(rt_conn_peer(&relay->link.conn))));
+                     rt_json_text(rt_bytes_of(rt_conn_peer(&relay->link.client->conn))),
+                     "brokerAddress", rt_json_text(rt_bytes_of(rt_conn_peer(&relay->link.conn))));
 }

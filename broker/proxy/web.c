@@ -75,7 +75,7 @@ static void tunnels_print(struct proxy_tour *tour, struct proxy_shard *shard) {
     rt_list_each (node, &shard->tunnels) {
         json_t *stats = proxy_relay_stats(rt_container_of(node, struct proxy_relay, node));
         if (list->size > 1) rt_buf_print(list, ",");
-        broker_json_print(stats, list);
+        rt_json_print(stats, list);
         json_decref(stats);
     }
 }

@@ -1,9 +1,9 @@
 #include "broker/service/cluster_place.h"
 
 #include "broker/catalog/policies/namespaces.h"
+#include "broker/names/tenant.h"
 #include "broker/parts/recovery/recovery.h"
 #include "broker/storage/offload/custody.h"
-#include "broker/tenant_name.h"
 #include "broker/topic/topic.h"
 
 enum { CUSTODY_RETRY_MS = 50 };
@@ -35,7 +35,7 @@ static struct broker_cluster_place place_of(const struct broker_service *service
     struct broker_cluster_place place = {.count = 1};
     json_t *record = NULL, *name;
     size_t i;
-    RT_IGNORE(broker_json_parse(text, &record, NULL));  // the namespace was made of this text
+    RT_IGNORE(rt_json_parse(text, &record, NULL));  // the namespace was made of this text
     json_array_foreach(json_object_get(record, "replication_clusters"), i, name) {
         const int order = json_is_string(name)
                               ? strcmp(json_string_value(name), broker_service_cluster(service))

@@ -29,7 +29,7 @@ void broker_place_query_start(struct broker_place_query *query, struct broker_se
                               const char *space);
 void broker_place_query_abandon(struct broker_place_query *query);  // harmless if it has ended
 
-// When the cluster's history last went back (broker/recovery.h), since 1970; 0: never.
+// When the cluster's history last went back (broker/records/recovery.h), since 1970; 0: never.
 int64_t broker_service_recovered_ms(const struct broker_service *service);
 
 #endif

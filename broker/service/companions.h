@@ -1,5 +1,5 @@
-// Lists the companions of half messages (broker/half_names.h) of all namespaces. The list may be a
-// moment behind, and has a deleted companion for some seconds.
+// Lists the companions of half messages (broker/names/staging_topics.h) of all namespaces. The list
+// may be a moment behind, and has a deleted companion for some seconds.
 //
 // Loop: that of the service.
 #ifndef GEMINGA_BROKER_SERVICE_COMPANIONS_H

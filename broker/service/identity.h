@@ -12,10 +12,10 @@
 #define GEMINGA_BROKER_SERVICE_IDENTITY_H
 
 #include "broker/auth/rules/ruling.h"
-#include "broker/roles.h"
 #include "broker/service/identity/expiry.h"
 #include "broker/service/identity/logins.h"
 #include "broker/service/service.h"
+#include "broker/types/roles.h"
 #include "runtime/account.h"
 #include "runtime/arena.h"
 
@@ -179,7 +179,7 @@ bool broker_principal_is_denied(const struct broker_principal *principal, enum b
 // generation. After an error nothing is known.
 rt_err broker_rules_subject(const struct broker_service *service, struct rt_bytes space,
                             struct rt_bytes role, struct broker_subject *subject);
-// By the configuration or as a user of the cluster. `list` is as in broker/roles.h, or NULL.
+// By the configuration or as a user of the cluster. `list` is as in broker/types/roles.h, or NULL.
 bool broker_role_is_superuser(const struct broker_service *service, const char *role,
                               const char *list);
 uint64_t broker_rules_generation(const struct broker_service *service);

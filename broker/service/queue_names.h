@@ -4,10 +4,10 @@
 #ifndef GEMINGA_BROKER_SERVICE_QUEUE_NAMES_H
 #define GEMINGA_BROKER_SERVICE_QUEUE_NAMES_H
 
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/service/service.h"
 #include "broker/topic/queue_topic.h"
+#include "runtime/json/json.h"
 
 // Automatic creation gives such a topic no partitions. They would hide the topic of a queue that is
 // declared later from the clients of all other protocols.

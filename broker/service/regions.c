@@ -1,8 +1,8 @@
 #include "broker/service/regions.h"
 
 #include "broker/catalog/topic_policies/topic_policies.h"
-#include "broker/json.h"
 #include "broker/topic/topic.h"
+#include "runtime/json/json.h"
 
 enum { RETRY_MS = 500, ASK_LIMIT_MS = 1000 };
 
@@ -133,7 +133,7 @@ static void on_limit(struct rt_timer *timer) {
 
 static rt_err clusters_count(struct rt_bytes policies, const char *key, size_t *count) {
     json_t *record = NULL;
-    const rt_err err = broker_json_parse(policies, &record, NULL);
+    const rt_err err = rt_json_parse(policies, &record, NULL);
     *count = json_array_size(json_object_get(record, key));
     json_decref(record);
     return err;

@@ -6,7 +6,7 @@
 #define GEMINGA_BROKER_SERVICE_REGIONS_H
 
 #include "broker/catalog/policies/namespaces.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/service/service.h"
 
 struct broker_region {

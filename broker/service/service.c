@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "broker/service/identity/logins.h"
-#include "broker/shards.h"
 #include "broker/topic/topic.h"
+#include "broker/types/topic_loop.h"
 
 enum { LOG_BURST = 10 };
 

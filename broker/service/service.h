@@ -11,7 +11,7 @@
 #define GEMINGA_BROKER_SERVICE_SERVICE_H
 
 #include "broker/config/listeners.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/list.h"
 #include "runtime/log.h"
 #include "runtime/loop.h"
@@ -92,7 +92,7 @@ bool broker_service_is_stopping(const struct broker_service *service);
 // The session of this loop with the metadata service, for the files of broker/service.
 struct meta_records *broker_service_records(const struct broker_service *service);
 
-// The list of struct broker_gap_source (broker/gaps.h) of this loop.
+// The list of struct broker_gap_source (broker/types/unreplicated_state.h) of this loop.
 struct rt_list *broker_service_gap_sources(const struct broker_service *service);
 
 // An operation holds a reference, so that the service does not finish closing under it.

@@ -9,8 +9,8 @@
 #define GEMINGA_BROKER_SERVICE_SURVEY_H
 
 #include "broker/config/log_configs.h"
-#include "broker/json.h"
 #include "broker/service/resolve.h"
+#include "runtime/json/json.h"
 
 // THE RECORD OF A TOPIC, with every change that was committed before the read began
 

@@ -42,10 +42,10 @@ static void on_run_closed(struct rt_task *task) {
 static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
     struct standby_drill *self = rt_container_of(host, struct standby_drill, host);
     struct standby_pair *pair = self->pair;
-    const char *to = broker_json_text_of(result, "to");
+    const char *to = rt_json_text_of(result, "to");
     if (err)
         rt_log_warn("standby", "a backup has failed to=%s: %s", to,
-                    broker_json_text_of(result, "error"));
+                    rt_json_text_of(result, "error"));
     else
         rt_log_info("standby", "a backup of the last cut is complete to=%s", to);
     if (!pair->drills) pair->drills = json_array();
@@ -113,7 +113,7 @@ static rt_err drill_begin(struct standby_pair *pair, const struct backup_run_opt
 
 static void json_reply(struct standby_pair *pair, struct rt_http_request *request, json_t *value) {
     struct rt_buf text = {0};
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     json_decref(value);
     standby_request_reply(pair, request, 200, "application/json", rt_buf_bytes(&text));
     rt_buf_fini(&text);

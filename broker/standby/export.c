@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "broker/backup/tree.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/standby/changes.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
@@ -40,7 +40,7 @@ static void survey_end(struct survey *self, int status, const char *problem, jso
     rt_buf_fini(&self->ends);
     json_decref(self->fronts);
     rt_arena_fini(&self->scratch);
-    broker_json_print(answer, &text);
+    rt_json_print(answer, &text);
     json_decref(answer);
     if (problem)
         standby_request_refuse(pair, self->request, status, "%s", problem);
@@ -64,9 +64,9 @@ static const struct ledger_cut_end *end_find(const struct survey *self, int64_t 
     return bsearch(&key, self->ends.data, self->ends.size / sizeof(key), sizeof(key), end_compare);
 }
 
-#define TEXT_ADD(self, list, ...)                                     \
-    json_array_append_new((self)->list, broker_json_text(rt_bytes_of( \
-                                            rt_arena_print(&(self)->scratch, __VA_ARGS__))))
+#define TEXT_ADD(self, list, ...) \
+    json_array_append_new(        \
+        (self)->list, rt_json_text(rt_bytes_of(rt_arena_print(&(self)->scratch, __VA_ARGS__))))
 
 // Returns NULL unless the ledger has entries of a managed ledger.
 static const char *log_name(const struct proto_ledger_metadata *metadata, struct rt_arena *arena) {

@@ -34,10 +34,10 @@ static void greeting_print(const struct standby_pair *pair, struct rt_buf *out) 
     const struct broker_config *config = pair->options.config;
     json_t *value =
         json_pack("{s:o, s:o, s:o, s:s, s:I, s:o}", "role", standby_role_json(&pair->stored),
-                  "cluster", broker_json_text(rt_bytes_of(config->cluster)), "region",
-                  broker_json_text(rt_bytes_of(config->standby.region)), "release",
+                  "cluster", rt_json_text(rt_bytes_of(config->cluster)), "region",
+                  rt_json_text(rt_bytes_of(config->standby.region)), "release",
                   pair->options.release, "bytesBehind", (json_int_t)pair->bytes_behind, "problem",
-                  broker_json_text(rt_bytes_of(standby_own_problem(pair))));
+                  rt_json_text(rt_bytes_of(standby_own_problem(pair))));
     const size_t flags = JSON_COMPACT | JSON_ENSURE_ASCII, size = json_dumpb(value, NULL, 0, flags);
     rt_buf_reserve(out, size + 1);
     char *text = (char *)out->data + out->size;
@@ -50,12 +50,12 @@ static void greeting_print(const struct standby_pair *pair, struct rt_buf *out) 
 
 static bool greeting_parse(struct rt_bytes text, struct standby_greeting *greeting) {
     json_t *value = NULL;
-    const bool is_valid = !broker_json_parse(text, &value, NULL) &&
+    const bool is_valid = !rt_json_parse(text, &value, NULL) &&
                           !standby_role_read(json_object_get(value, "role"), &greeting->role);
-    snprintf(greeting->cluster, STANDBY_NAME_SIZE, "%s", broker_json_text_of(value, "cluster"));
-    snprintf(greeting->region, STANDBY_NAME_SIZE, "%s", broker_json_text_of(value, "region"));
-    snprintf(greeting->release, STANDBY_NAME_SIZE, "%s", broker_json_text_of(value, "release"));
-    rt_why_write(&greeting->problem, "%s", broker_json_text_of(value, "problem"));
+    snprintf(greeting->cluster, STANDBY_NAME_SIZE, "%s", rt_json_text_of(value, "cluster"));
+    snprintf(greeting->region, STANDBY_NAME_SIZE, "%s", rt_json_text_of(value, "region"));
+    snprintf(greeting->release, STANDBY_NAME_SIZE, "%s", rt_json_text_of(value, "release"));
+    rt_why_write(&greeting->problem, "%s", rt_json_text_of(value, "problem"));
     greeting->bytes_behind = json_integer_value(json_object_get(value, "bytesBehind"));
     json_decref(value);
     return is_valid;
@@ -87,8 +87,8 @@ void standby_request_refuse(struct standby_pair *pair, struct rt_http_request *r
     va_start(arguments, format);
     vsnprintf(reason, sizeof(reason), format, arguments);
     va_end(arguments);
-    json_t *value = json_pack("{s:o}", "reason", broker_json_text(rt_bytes_of(reason)));
-    broker_json_print(value, &body);
+    json_t *value = json_pack("{s:o}", "reason", rt_json_text(rt_bytes_of(reason)));
+    rt_json_print(value, &body);
     standby_request_reply(pair, request, status, "application/json", rt_buf_bytes(&body));
     json_decref(value);
     rt_buf_fini(&body);
@@ -115,9 +115,9 @@ static void request_send(struct standby_pair *pair, struct rt_http_client *http,
 static rt_err refusal_explain(struct standby_call *call) {
     const struct rt_http_response *response = &call->http.response;
     json_t *value = NULL;
-    if (broker_json_parse(rt_buf_bytes(&response->body), &value, NULL)) value = NULL;
+    if (rt_json_parse(rt_buf_bytes(&response->body), &value, NULL)) value = NULL;
     rt_why_write(&call->why, "%.150s answers %d: %.330s", call->url, response->status,
-                 broker_json_text_of(value, "reason"));
+                 rt_json_text_of(value, "reason"));
     json_decref(value);
     return RT_EREFUSED;
 }
@@ -248,7 +248,7 @@ static void on_reported(struct rt_http_client *http, rt_err err) {
         !err && rt_secret_equal(rt_http_response_field(&http->response, STANDBY_TOKEN_HEADER),
                                 rt_bytes_of(pair->tokens.answer));
     if (is_proven && http->response.status == 200 &&
-        !broker_json_parse(rt_buf_bytes(&http->response.body), &status, NULL) && status)
+        !rt_json_parse(rt_buf_bytes(&http->response.body), &status, NULL) && status)
         standby_report_reply(relay->request, status);
     else
         rt_http_reply_reason(relay->request, 503, "The leading broker gives no status; try again");

@@ -6,7 +6,7 @@
 void standby_report_reply(struct rt_http_request *request, json_t *status) {
     struct rt_buf text = {0};
     standby_verdict_add(status);
-    broker_json_print(status, &text);
+    rt_json_print(status, &text);
     rt_http_reply(request, 200, "application/json", rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(status);
@@ -48,9 +48,9 @@ static void gauges_print(const json_t *status, struct rt_buf *labels, struct rt_
     gauge_begin(out, "geminga_standby_problem",
                 "1 unless a standby follows and has a recent cut; geminga region status says why",
                 labels);
-    rt_buf_print(out, "%d\n", *broker_json_text_of(status, "problem") != '\0');
+    rt_buf_print(out, "%d\n", *rt_json_text_of(status, "problem") != '\0');
     rt_metric_label(labels, "standby_role",
-                    rt_bytes_of(is_waiting ? "waiting" : broker_json_text_of(status, "role")));
+                    rt_bytes_of(is_waiting ? "waiting" : rt_json_text_of(status, "role")));
     gauge_begin(out, "geminga_standby_role", "1 for the role of this cluster in its pair", labels);
     rt_buf_print(out, "1\n");
 }

@@ -6,6 +6,7 @@
 #include "broker/standby/drill.h"
 #include "broker/standby/export.h"
 #include "broker/standby/pair_internal.h"
+#include "broker/types/admin_reply.h"
 #include "runtime/http/http_url.h"
 
 enum { SWITCH_TIMEOUT_MS = 60000, SWITCH_TIMEOUT_MAX_MS = 3600000, SWITCH_LAG_MS = 10000 };
@@ -26,7 +27,7 @@ static void order_end(struct order *self, int status) {
     struct standby_pair *pair = self->pair;
     struct rt_buf text = {0};
     json_t *value = standby_pair_status(pair);
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     json_decref(value);
     json_decref(self->body);
     if (status == 200)
@@ -65,7 +66,7 @@ static bool is_set(const struct order *self, const char *key) {
 
 // Returns NULL after refusing the order.
 static const char *url_of(struct order *self, const char *key) {
-    const char *url = broker_json_text_of(self->body, key);
+    const char *url = rt_json_text_of(self->body, key);
     char address[RT_HTTP_ADDRESS_SIZE];
     bool is_valid = strlen(url) < STANDBY_URL_SIZE && rt_http_url_address(url, 0, address);
     for (const char *at = url; *at; at++) is_valid &= *at > ' ' && *at < 0x7f;
@@ -364,7 +365,7 @@ void standby_pair_answer(struct standby_pair *pair, struct rt_http_request *requ
     if (route->is_of_partner) standby_hear(pair, &self->partner);
     if (!route->run) return worker_ask(pair, request, route->name, &self->partner);
     struct rt_why why = {{0}};
-    if (broker_json_parse(rt_http_body(request), &self->body, &why))
+    if (rt_json_parse(rt_http_body(request), &self->body, &why))
         return standby_request_refuse(pair, request, 400, "the body is not JSON: %s", why.text);
     self->pair = pair;
     self->request = request;

@@ -53,7 +53,7 @@ json_t *standby_role_json(const struct standby_role *role) {
         json_object_set_new(value, field->key,
                             field->kind == NUMBER ? json_integer(*(const int64_t *)at)
                             : field->kind == FLAG ? json_boolean(*(const bool *)at)
-                                                  : broker_json_text(rt_bytes_of(at)));
+                                                  : rt_json_text(rt_bytes_of(at)));
     }
     return value;
 }
@@ -73,7 +73,7 @@ static bool field_read(const struct field *field, const json_t *member, void *at
 
 rt_err standby_role_read(const json_t *value, struct standby_role *role) {
     struct standby_role read = {.state = STANDBY_UNPAIRED};
-    while (strcmp(state_names[read.state], broker_json_text_of(value, "state")) != 0) {
+    while (strcmp(state_names[read.state], rt_json_text_of(value, "state")) != 0) {
         if (read.state == STANDBY_FENCED) return RT_ECORRUPT;
         read.state++;
     }
@@ -87,8 +87,7 @@ rt_err standby_role_read(const json_t *value, struct standby_role *role) {
 
 rt_err standby_role_decode(struct rt_bytes bytes, struct standby_role *role) {
     json_t *value = NULL;
-    rt_err err =
-        broker_json_parse(bytes, &value, NULL) ? RT_ECORRUPT : standby_role_read(value, role);
+    rt_err err = rt_json_parse(bytes, &value, NULL) ? RT_ECORRUPT : standby_role_read(value, role);
     json_decref(value);
     return err;
 }

@@ -16,7 +16,7 @@
 #define GEMINGA_BROKER_STANDBY_ROLE_H
 
 #include "broker/backup/records.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 #define STANDBY_RECORDS BACKUP_RECORDS "/standby"
 #define STANDBY_ROLE_PATH STANDBY_RECORDS "/role"

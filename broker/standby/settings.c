@@ -41,7 +41,7 @@ void standby_offload_configure(const struct standby_pair *pair, struct rt_bytes 
                                           .cache_bytes = machine->budget.limit_bytes / CACHE_SHARE};
     struct rt_why why = {{0}}, former_why = {{0}};
     json_t *values = NULL, *layer, *formers;
-    if (broker_json_parse(dynamic, &values, NULL)) values = NULL;
+    if (rt_json_parse(dynamic, &values, NULL)) values = NULL;
     rt_loop_may_block(pair->loop);
     if (broker_stores_layer_now(machine, files, values, &layer, &why))
         rt_log_warn("standby", "a dynamic option is not usable: %s", why.text);

@@ -117,7 +117,7 @@ static void role_write(struct standby_pair *pair) {
     struct meta_client *client = pair->access.meta;
     struct rt_buf text = {0};
     json_t *value = standby_role_json(&pair->role);
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     json_decref(value);
     pair->storing = pair->role;
     pair->is_changed = false;

@@ -2,7 +2,7 @@
 #include "broker/standby/pair_internal.h"
 
 static json_t *text_of(const char *text) {
-    return broker_json_text(rt_bytes_of(text));
+    return rt_json_text(rt_bytes_of(text));
 }
 
 static json_t *partner_describe(const struct standby_pair *pair) {

@@ -4,7 +4,7 @@
 // nothing else has happened since the cut. Otherwise the former primary may have gone on, so ids
 // and offsets jump and the recovery record is written, as in a restore.
 
-#include "broker/recovery.h"
+#include "broker/records/recovery.h"
 #include "broker/standby/export.h"
 #include "broker/standby/follower.h"
 #include "broker/storage/backup/jump.h"
@@ -68,7 +68,7 @@ static void custody_take(struct standby_follower *self) {
         for (int i = 0; pair->role.is_forced && i < promotions_at_cut(&pair->role); i++)
             offload_custody_note_adoption(record, pair->home,
                                           standby_wall_ms(pair) + (int64_t)i * CLOCKS_APART_MS);
-        broker_json_print(record, &text);
+        rt_json_print(record, &text);
         node_make(self, OFFLOAD_CUSTODY_PATH, rt_buf_bytes(&text), 0);
     }
     rt_buf_fini(&text);

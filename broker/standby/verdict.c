@@ -8,7 +8,7 @@ enum {
 };
 
 bool standby_status_has_role(const json_t *status, const char *role) {
-    return strcmp(broker_json_text_of(status, "role"), role) == 0;
+    return strcmp(rt_json_text_of(status, "role"), role) == 0;
 }
 
 static json_int_t number_of(const json_t *object, const char *key) {
@@ -28,7 +28,7 @@ static const char *role_problem(const json_t *status) {
     if (json_is_true(json_object_get(status, "isWaiting")))
         return "this cluster serves no clients until its standby answers. If the standby was not "
                "promoted, run `geminga region promote` on this cluster";
-    if (!*broker_json_text_of(status, "partnerUrl"))
+    if (!*rt_json_text_of(status, "partnerUrl"))
         return "this standby has no primary; see `geminga region standby --help`";
     if (standby_status_has_role(json_object_get(status, "partner"), "fenced"))
         return "the former primary is fenced, so this cluster has no standby";
@@ -48,8 +48,7 @@ void standby_verdict_add(json_t *status) {
     if (standby_status_has_role(status, "unpaired")) return;
     const bool is_spent = is_cut_spent(status);
     const char *problem = role_problem(status);
-    if (!problem && !*broker_json_text_of(status, "problem"))
-        problem = cut_problem(status, is_spent);
+    if (!problem && !*rt_json_text_of(status, "problem")) problem = cut_problem(status, is_spent);
     if (problem) json_object_set_new(status, "problem", json_string(problem));
     if (is_spent) json_object_set_new(status, "cut", json_null());
     const json_t *partner = json_object_get(status, "partner");

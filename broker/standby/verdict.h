@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_STANDBY_VERDICT_H
 #define GEMINGA_BROKER_STANDBY_VERDICT_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // Changes three members of the status. `cut` becomes null unless a standby can be promoted at it,
 // and `bytesBehind` while the partner is silent.

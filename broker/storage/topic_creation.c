@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "meta/client/records_mount.h"
 #include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/json/json.h"
 #include "runtime/mem.h"
 
 const char *const broker_topic_roots[BROKER_TOPIC_ROOTS] = {"/managed-ledgers",
@@ -68,7 +68,7 @@ static void on_space_checked(struct meta_record_op *step, rt_err err) {
 // A record that cannot be parsed has no mark.
 static bool is_marked(struct rt_bytes record) {
     json_t *value = NULL;
-    if (broker_json_parse(record, &value, NULL)) return false;
+    if (rt_json_parse(record, &value, NULL)) return false;
     const bool is_deleted = json_is_true(json_object_get(value, "deleted"));
     json_decref(value);
     return is_deleted;

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/storage/log/absence.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/mirror.h"

@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_TOPIC_BLOCKED_REASON_H
 #define GEMINGA_BROKER_TOPIC_BLOCKED_REASON_H
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/subscription.h"
 
 // Code, name in JSON, and an explanation for readers of this file.

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "broker/shards.h"
 #include "broker/topic/topic.h"
+#include "broker/types/topic_loop.h"
 
 // GATHER_MS: a starting broker gets many bundles of a namespace within a moment. After this time it
 // lists the topics of the namespace once for all of them.

@@ -23,7 +23,7 @@ struct broker_bundle_loads {
 };
 
 // Loads the topics of the bundle that belong to the loop `shard` of `shard_count` loops
-// (broker/shards.h).
+// (broker/types/topic_loop.h).
 void broker_bundle_load(struct broker_topics *topics, struct rt_bytes space,
                         const struct broker_range *range, unsigned shard, unsigned shard_count);
 

@@ -25,9 +25,9 @@
 #ifndef GEMINGA_BROKER_TOPIC_KEYS_H
 #define GEMINGA_BROKER_TOPIC_KEYS_H
 
-#include "broker/messaging.h"
 #include "broker/topic/ordinal_queue.h"
 #include "broker/topic/slot_index.h"
+#include "broker/types/messaging.h"
 #include "runtime/bytes.h"
 #include "runtime/err.h"
 #include "runtime/list.h"

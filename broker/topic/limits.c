@@ -1,5 +1,5 @@
+#include "broker/names/internal_clients.h"
 #include "broker/topic/limits.h"
-#include "broker/own_names.h"
 
 #include <inttypes.h>
 #include <string.h>

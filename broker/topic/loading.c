@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "broker/catalog/policies/topic_claims.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/topic_creation.h"
-#include "broker/half_names.h"
-#include "broker/partitions.h"
 #include "broker/topic/deleted_partitions.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"

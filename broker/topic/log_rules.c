@@ -1,6 +1,6 @@
 #include "broker/topic/log_rules.h"
 
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/queue_topic.h"

@@ -6,7 +6,7 @@
 #ifndef GEMINGA_BROKER_TOPIC_MIRROR_H
 #define GEMINGA_BROKER_TOPIC_MIRROR_H
 
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/topic/subscription.h"
 
 #define BROKER_MIRROR_OFFSET "geminga.mirroredOffset"

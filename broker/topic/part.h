@@ -7,8 +7,8 @@
 #ifndef GEMINGA_BROKER_TOPIC_PART_H
 #define GEMINGA_BROKER_TOPIC_PART_H
 
-#include "broker/messaging.h"
 #include "broker/storage/log/managed.h"
+#include "broker/types/messaging.h"
 #include "runtime/list.h"
 
 struct broker_batch_acks;

@@ -22,11 +22,11 @@
 #ifndef GEMINGA_BROKER_TOPIC_PRODUCER_H
 #define GEMINGA_BROKER_TOPIC_PRODUCER_H
 
-#include "broker/messaging.h"
-#include "broker/refusal.h"
 #include "broker/storage/log/managed.h"
 #include "broker/topic/part.h"
 #include "broker/topic/stats.h"
+#include "broker/types/messaging.h"
+#include "broker/types/refusal.h"
 
 // Bytes for the notes of all parts (broker/topic/part.h).
 enum { BROKER_PRODUCER_NOTES = 16, BROKER_PUBLISH_NOTES = 96 };

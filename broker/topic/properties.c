@@ -1,10 +1,10 @@
 #include "broker/topic/properties.h"
 
 #include "broker/config/log_configs.h"
-#include "broker/json.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/topic/topic.h"
 #include "meta/client/records_mount.h"
+#include "runtime/json/json.h"
 
 enum { RETRY_MS = 1000 };
 
@@ -65,7 +65,7 @@ json_t *broker_topic_own_properties(const struct broker_topic *topic) {
     for (size_t i = 0; i < info->property_count; i++) {
         const struct proto_ml_property *pair = &info->properties[i];
         json_object_setn_new(all, (const char *)pair->key.data, pair->key.size,
-                             broker_json_text(pair->value));
+                             rt_json_text(pair->value));
     }
     return all;
 }
@@ -85,7 +85,7 @@ static void partition_tell(struct broker_topic *topic, void *whole) {
 // A record that cannot be parsed does not prove that the properties were removed.
 static void whole_apply(struct broker_whole *whole, struct rt_bytes data) {
     json_t *record = NULL, *old = whole->properties;
-    if (broker_json_parse(data, &record, NULL)) return;
+    if (rt_json_parse(data, &record, NULL)) return;
     json_t *given = json_object_get(record, "properties");
     whole->properties = json_object_size(given) ? json_incref(given) : NULL;
     const struct broker_partitions stored = broker_partitions_read(data);
@@ -131,12 +131,12 @@ static bool mark_write(struct broker_whole *whole) {
     json_t *record = NULL;
     struct rt_buf text = {0};
     if (json_object_get(whole->properties, BROKER_OFFSETS_MARK) || stored.is_deleted ||
-        stored.is_broken || broker_json_parse(whole->op.data, &record, NULL))
+        stored.is_broken || rt_json_parse(whole->op.data, &record, NULL))
         return false;
     if (!whole->properties) json_object_set_new(record, "properties", json_object());
     json_object_set_new(json_object_get(record, "properties"), BROKER_OFFSETS_MARK,
                         json_string("true"));
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     const struct meta_record_arguments write = {META_RECORD_WRITE, rt_buf_bytes(&whole->path),
                                                 rt_buf_bytes(&text), whole->op.version,
                                                 .made_zxid = whole->op.made_zxid};
@@ -177,7 +177,7 @@ struct meta_client_watch *broker_whole_join(struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct broker_topics *topics = topic->topics;
     struct broker_whole *whole = NULL;
-    size_t size = name->full.size - name->local.size + broker_partitions_local(name).size;
+    size_t size = name->full.size - name->local.size + broker_name_base_local(name).size;
     HASH_FIND(hh, topics->wholes, name->full.data, size, whole);
     if (!whole) {
         whole = RT_NEW(struct broker_whole);

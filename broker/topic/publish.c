@@ -1,7 +1,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/events.h"
 #include "broker/topic/pieces.h"
 #include "broker/topic/queue_topic.h"

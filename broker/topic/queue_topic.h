@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_TOPIC_QUEUE_TOPIC_H
 #define GEMINGA_BROKER_TOPIC_QUEUE_TOPIC_H
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/subscribing.h"
 #include "broker/topic/topic.h"
 #include "proto/decimal.h"

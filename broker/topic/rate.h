@@ -6,7 +6,7 @@
 #ifndef GEMINGA_BROKER_TOPIC_RATE_H
 #define GEMINGA_BROKER_TOPIC_RATE_H
 
-#include "broker/settings.h"
+#include "broker/types/topic_settings.h"
 
 // The time at which the rate limit would have permitted everything that was sent so far.
 struct broker_rate {

@@ -1,7 +1,7 @@
 // Opens, closes and deletes the cursors of subscriptions.
 #include "broker/topic/subscribing.h"
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 #include "broker/topic/unclaimed.h"

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 
 enum { RETRY_MS = 1000 };
 
@@ -15,7 +15,7 @@ struct broker_topic *broker_topic_find(struct broker_topics *topics, struct rt_b
 
 static bool is_partition_of(const struct broker_name *name, struct rt_bytes whole) {
     if (name->partition < 0) return false;
-    size_t size = name->full.size - name->local.size + broker_partitions_local(name).size;
+    size_t size = name->full.size - name->local.size + broker_name_base_local(name).size;
     return rt_bytes_equal(RT_BYTES(name->full.data, size), whole);
 }
 

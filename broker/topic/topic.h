@@ -2,14 +2,13 @@
 // all topics of a loop, and how they are loaded and closed.
 //
 // Loop: one of the broker's loops; a topic belongs to the loop that its name selects
-// (broker/shards.h).
+// (broker/types/topic_loop.h).
 #ifndef GEMINGA_BROKER_TOPIC_TOPIC_H
 #define GEMINGA_BROKER_TOPIC_TOPIC_H
 
 #include "broker/catalog/policies/namespaces.h"
 #include "broker/cluster/owners/owners.h"
-#include "broker/names.h"
-#include "broker/settings.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/record_writer.h"
 #include "broker/storage/storage.h"
 #include "broker/topic/bundle_loading.h"
@@ -19,6 +18,7 @@
 #include "broker/topic/subscribing.h"
 #include "broker/topic/subscription.h"
 #include "broker/topic/trimming.h"
+#include "broker/types/topic_settings.h"
 #include "runtime/account.h"
 
 struct broker_keeping;
@@ -199,7 +199,7 @@ struct broker_topics {
     // One more than the highest number of a partition that was ever loaded.
     uint32_t partition_bound;
     struct broker_bundle_loads bundle_loads;
-    struct rt_list gap_sources;                    // broker/gaps.h
+    struct rt_list gap_sources;                    // broker/types/unreplicated_state.h
     struct rt_list departures;                     // departures.h
     void (*released)(struct broker_topic *topic);  // broker_topic_released
     // Topics that are being loaded, also for a whole bundle, except while a topic waits for its

@@ -4,10 +4,10 @@
 #include "broker/catalog/policies/policies.h"
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
-#include "broker/half_names.h"
-#include "broker/machine_names.h"
-#include "broker/parked_names.h"
-#include "broker/partitions.h"
+#include "broker/names/parked_topics.h"
+#include "broker/names/staging_topics.h"
+#include "broker/names/state_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
@@ -77,7 +77,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
     if (broker_topic_is_internal(&topic->name)) settings->requires_encryption = false;
     if (broker_name_is_own_log(&topic->name)) settings->compaction_bytes = INT64_MAX;
     if (!topic->overrides) return;
-    if (broker_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
+    if (rt_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
         rt_log_warn("broker", "the policies of a topic make no sense topic=%s", topic->full);
     broker_topic_policies_apply(record, settings);
     settings->has_own_retention = json_is_object(json_object_get(record, "retentionPolicies"));
@@ -105,7 +105,7 @@ const struct broker_rate_limit *broker_subscription_rate(
 
 static json_t *overrides_of(const struct broker_topic *topic) {
     json_t *record = NULL;
-    if (!topic->overrides || broker_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
+    if (!topic->overrides || rt_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
         return NULL;
     return record;
 }
@@ -237,11 +237,11 @@ static void on_events(struct topic_policies_ask *ask, rt_err err) {
         return read_done(reading);
     }
     if (!err && ask->record.size) {
-        err = broker_json_parse(rt_buf_bytes(&reading->record), &local, NULL);
-        if (!err) err = broker_json_parse(rt_buf_bytes(&ask->record), &global, NULL);
+        err = rt_json_parse(rt_buf_bytes(&reading->record), &local, NULL);
+        if (!err) err = rt_json_parse(rt_buf_bytes(&ask->record), &global, NULL);
         json_t *both = topic_policies_merge(local, global);
         rt_buf_clear(&reading->record);
-        broker_json_print(both, &reading->record);
+        rt_json_print(both, &reading->record);
         json_decref(both);
         json_decref(local);
         json_decref(global);
@@ -303,7 +303,7 @@ void broker_topics_overridden(struct broker_topics *topics, const struct broker_
         rt_buf_print(&whole, "%s://%.*s/%.*s/", domains[i], (int)name->tenant.size,
                      (const char *)name->tenant.data, (int)name->space.size,
                      (const char *)name->space.data);
-        rt_buf_append(&whole, broker_partitions_local(name));
+        rt_buf_append(&whole, broker_name_base_local(name));
         broker_topics_visit_partitions(topics, rt_buf_bytes(&whole), policies_renew, NULL);
     }
     rt_buf_fini(&whole);

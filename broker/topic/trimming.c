@@ -1,7 +1,7 @@
 #include "broker/topic/trimming.h"
 
-#include "broker/own_names.h"
-#include "broker/standby_names.h"
+#include "broker/names/former_standby.h"
+#include "broker/names/internal_clients.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/storage/log/thinning.h"

@@ -36,7 +36,7 @@ static const char *cell_text(const json_t *value, struct rt_buf *text) {
     if (json_string_length(value))
         rt_buf_append(&raw, RT_BYTES(json_string_value(value), json_string_length(value)));
     else
-        broker_json_print(value, &raw);
+        rt_json_print(value, &raw);
     rt_buf_clear(text);
     rt_escape_text(text, rt_buf_bytes(&raw), false);
     rt_buf_append(text, RT_BYTES("", 1));

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/types/admin_reply.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/terminal.h"
@@ -74,11 +75,11 @@ static json_t *answer_ask(struct admin_session *session, const char *method, str
     bool is_answered = admin_ask(session, method, (const char *)path->data, RT_BYTES("", 0));
     path->size--;
     if (!is_answered) return NULL;
-    if (broker_json_says_missing(session->status, rt_bytes_of(session->body)))
+    if (broker_reply_says_missing(session->status, rt_bytes_of(session->body)))
         return json_pack("{s:[], s:b}", "letters", "complete", true);
     if (session->status != 200)
         admin_answer_show(session, method);
-    else if (broker_json_parse(rt_bytes_of(session->body), &answer, &why))
+    else if (rt_json_parse(rt_bytes_of(session->body), &answer, &why))
         pulsar_complain(session->command, "the answer cannot be read: %s", why.text);
     return answer;
 }

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/terminal.h"

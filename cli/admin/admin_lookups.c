@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "broker/cluster/owners/bundles.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 
@@ -137,7 +137,7 @@ static json_t *shadow_properties(struct admin_session *session, struct admin_wor
     struct rt_buf text = {0}, source = {0};
     json_t *properties = NULL;
     if (admin_text_fill(session, "{properties|map}", words, &text))
-        RT_IGNORE(broker_json_parse(rt_bytes_of((const char *)text.data), &properties, NULL));
+        RT_IGNORE(rt_json_parse(rt_bytes_of((const char *)text.data), &properties, NULL));
     broker_name_complete(admin_words_find(words, "source")->value, &source);
     if (properties)
         json_object_set_new(properties, BROKER_SHADOW_SOURCE,
@@ -157,7 +157,7 @@ int admin_create_shadow_topic(struct admin_session *session, struct admin_words 
     if (given && count)
         given = json_pack("{s:I, s:o}", "partitions", (json_int_t)count, "properties", given);
     if (given && admin_text_fill(session, count ? "{topic}/partitions" : "{topic}", words, &path)) {
-        broker_json_print(given, &body);
+        rt_json_print(given, &body);
         if (admin_ask(session, "PUT", (const char *)path.data, rt_buf_bytes(&body)))
             status = admin_answer_show(session, "PUT");
     }

@@ -73,7 +73,7 @@ static void properties_print(const struct admin_session *session,
     json_t *all = NULL;
     char *text = rt_alloc(PROPERTIES_SIZE);
     admin_answer_header(session, "X-Pulsar-PROPERTY", text, PROPERTIES_SIZE);
-    if (text[0]) RT_IGNORE(broker_json_parse(rt_bytes_of(text), &all, &why));
+    if (text[0]) RT_IGNORE(rt_json_parse(rt_bytes_of(text), &all, &why));
     if (!json_is_object(all)) {
         json_decref(all);
         all = json_object();

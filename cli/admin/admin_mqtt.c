@@ -47,7 +47,7 @@ static void json_lines_print(const json_t *rows) {
     struct rt_buf line = {0};
     for (size_t i = 0; i < json_array_size(rows); i++) {
         rt_buf_clear(&line);
-        broker_json_print(json_array_get(rows, i), &line);
+        rt_json_print(json_array_get(rows, i), &line);
         printf("%.*s\n", (int)line.size, (const char *)line.data);
     }
     rt_buf_fini(&line);
@@ -77,7 +77,7 @@ static json_t *page_get(struct admin_session *session, const char *path, size_t 
         rt_form_encode(rt_bytes_of(after), &target);
     rt_buf_append(&target, RT_BYTES("", 1));
     if (admin_ask(session, "GET", (const char *)target.data, rt_buf_bytes(&body)) &&
-        (session->status != 200 || broker_json_parse(rt_bytes_of(session->body), &page, NULL)))
+        (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), &page, NULL)))
         admin_answer_show(session, "GET");
     json_decref(former);
     rt_buf_fini(&target);
@@ -159,7 +159,7 @@ static int answer_print(struct admin_session *session, struct admin_words *words
     rt_buf_fini(&path);
     if (!is_answered) return is_valid ? CLI_FAILED : CLI_USAGE;
     if (session->status != 200 || admin_words_has(words, "json") ||
-        broker_json_parse(rt_bytes_of(session->body), &answer, NULL))
+        rt_json_parse(rt_bytes_of(session->body), &answer, NULL))
         return admin_answer_show(session, "GET");
     print(answer);
     json_decref(answer);

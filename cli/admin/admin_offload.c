@@ -38,7 +38,7 @@ static bool stats_read(struct admin_session *session, struct admin_words *words,
     *size = strtoll((const char *)text.data, NULL, 10);
     if (err) pulsar_complain(session->command, "%s", why.text);
     if (!err && admin_ask(session, "GET", (const char *)path.data, RT_BYTES("", 0))) {
-        if (session->status != 200 || broker_json_parse(rt_bytes_of(session->body), stats, &why))
+        if (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), stats, &why))
             admin_answer_show(session, "GET");
     }
     rt_buf_fini(&path);

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/terminal.h"
@@ -55,7 +55,7 @@ static json_t *page_ask(struct admin_session *session, const char *method, const
     if (!is_answered) return NULL;
     if (session->status != 200)
         admin_answer_show(session, method);
-    else if (broker_json_parse(rt_bytes_of(session->body), &page, &why))
+    else if (rt_json_parse(rt_bytes_of(session->body), &page, &why))
         pulsar_complain(session->command, "the broker's answer is no JSON: %s", why.text);
     return page;
 }

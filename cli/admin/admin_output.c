@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/terminal.h"
@@ -178,7 +178,7 @@ static bool process_show(const struct admin_session *session, const char *what,
                          struct admin_words *words, int *status) {
     struct rt_why why;
     json_t *value = NULL;
-    if (session->status >= 300 || broker_json_parse(rt_bytes_of(session->body), &value, &why))
+    if (session->status >= 300 || rt_json_parse(rt_bytes_of(session->body), &value, &why))
         return false;
     const char *state = json_string_value(json_object_get(value, "status"));
     const char *error = json_string_value(json_object_get(value, "lastError"));
@@ -205,7 +205,7 @@ static bool topic_show(const struct admin_session *session, const char *name,
     if (session->status >= 300 || (!is_end && strcmp(name, "compact") != 0)) return false;
     struct rt_bytes topic = admin_words_find(words, "topic")->value;
     if (!is_end) topic_print("Topic compaction requested for ", topic, "\n");
-    if (is_end && !broker_json_parse(rt_bytes_of(session->body), &value, &why))
+    if (is_end && !rt_json_parse(rt_bytes_of(session->body), &value, &why))
         ends_print(value, topic);
     json_decref(value);
     *status = CLI_OK;
@@ -246,7 +246,7 @@ bool admin_answer_show_as(const struct admin_session *session, const char *group
     while (i < count && (strcmp(forms[i].group, group) != 0 || strcmp(forms[i].name, name) != 0))
         i++;
     if (i == count || session->status >= 300 ||
-        broker_json_parse(rt_bytes_of(session->body), &value, &why) || !value)
+        rt_json_parse(rt_bytes_of(session->body), &value, &why) || !value)
         return false;
     // `schemas get --all-version` has no schema of its own.
     bool is_list = json_object_get(value, "getSchemaResponses") != NULL;

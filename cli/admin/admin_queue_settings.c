@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
@@ -94,7 +94,7 @@ static bool change_ask(const struct place *place, const char *method, const char
     struct admin_session *session = place->session;
     struct rt_buf path = {0}, text = {0};
     rt_buf_print(&path, "%s%s%s%c", (const char *)place->paths[place->own].data, suffix, key, 0);
-    if (body) broker_json_print(body, &text);
+    if (body) rt_json_print(body, &text);
     bool is_done = admin_ask(session, method, (const char *)path.data, rt_buf_bytes(&text)) &&
                    (session->status < 300 || admin_answer_show(session, method) == CLI_OK);
     rt_buf_fini(&path);
@@ -145,7 +145,7 @@ static json_t *body_fill(struct admin_session *session, struct admin_words *word
     struct rt_why why = {{0}};
     json_t *body = NULL;
     if (admin_text_fill(session, words->verb->body, words, &text) &&
-        broker_json_parse(rt_bytes_of((const char *)text.data), &body, &why))
+        rt_json_parse(rt_bytes_of((const char *)text.data), &body, &why))
         pulsar_complain(session->command, "%s", why.text);
     rt_buf_fini(&text);
     return body;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/types/admin_reply.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/arena.h"
 #include "runtime/real/real.h"
@@ -240,7 +241,7 @@ json_t *admin_get(struct admin_session *session, const char *path, bool complain
     json_t *value = NULL;
     if (!admin_ask(session, "GET", path, RT_BYTES("", 0))) return NULL;
     bool is_good = session->status < 300 &&
-                   !broker_json_parse(RT_BYTES(session->body, session->body_size), &value, &why);
+                   !rt_json_parse(RT_BYTES(session->body, session->body_size), &value, &why);
     if (!is_good && complains) admin_answer_show(session, "GET");
     return is_good && !value ? json_null() : value;
 }
@@ -250,7 +251,7 @@ static void question_answer(struct admin_question *question, struct http_exchang
     struct rt_why why;
     question->status = exchange->err ? 0 : response->status;
     if (question->status != 200 ||
-        broker_json_parse(rt_buf_bytes(&response->body), &question->answer, &why))
+        rt_json_parse(rt_buf_bytes(&response->body), &question->answer, &why))
         question->answer = NULL;
     rt_http_response_fini(response);
 }
@@ -346,7 +347,7 @@ int admin_answer_show(const struct admin_session *session, const char *method) {
     struct rt_why why = {{0}};
     json_t *value = NULL, *item;
     size_t i = 0;
-    bool is_json = !broker_json_parse(rt_bytes_of(session->body), &value, &why);
+    bool is_json = !rt_json_parse(rt_bytes_of(session->body), &value, &why);
     if (session->status >= 300) {
         error_show(session, value);
     } else if (!is_json) {

@@ -3,11 +3,11 @@
 #ifndef GEMINGA_CLI_ADMIN_ADMIN_SESSION_H
 #define GEMINGA_CLI_ADMIN_ADMIN_SESSION_H
 
-#include "broker/json.h"
 #include "cli/admin/admin_words.h"
 #include "cli/shared/command.h"
 #include "cli/shared/http_fetch.h"
 #include "cli/shared/pulsar_auth.h"
+#include "runtime/json/json.h"
 
 // First member of the configuration struct of each command that uses a session. The keys are those
 // of Pulsar's client.conf.

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "broker/http/call/fields.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/machine.h"
@@ -59,8 +59,7 @@ static void history_print(const json_t *history) {
         char time[RT_TIME_TEXT_SIZE], label[2 * RT_TIME_TEXT_SIZE];
         rt_time_print(number_of(event, "time"), time);
         snprintf(label, sizeof(label), "  %s  ", time);
-        line_print(label, broker_json_text_of(event, "subscription"),
-                   broker_json_text_of(event, "text"));
+        line_print(label, rt_json_text_of(event, "subscription"), rt_json_text_of(event, "text"));
     }
     notes_print(history);
 }
@@ -69,20 +68,18 @@ static void message_print(const json_t *message) {
     const json_t *subscription;
     char time[RT_TIME_TEXT_SIZE];
     size_t i;
-    line_print("Message ", broker_json_text_of(message, "id"),
-               broker_json_text_of(message, "topic"));
-    if (json_object_get(message, "key"))
-        line_print("  key ", "", broker_json_text_of(message, "key"));
+    line_print("Message ", rt_json_text_of(message, "id"), rt_json_text_of(message, "topic"));
+    if (json_object_get(message, "key")) line_print("  key ", "", rt_json_text_of(message, "key"));
     if (json_object_get(message, "publishTime")) {
         char label[2 * RT_TIME_TEXT_SIZE];
         rt_time_print(number_of(message, "publishTime"), time);
         snprintf(label, sizeof(label), "  published %s by ", time);
-        line_print(label, "", broker_json_text_of(message, "producer"));
+        line_print(label, "", rt_json_text_of(message, "producer"));
     }
     notes_print(message);
     json_array_foreach(json_object_get(message, "subscriptions"), i, subscription)
-        line_print("  subscription ", broker_json_text_of(subscription, "name"),
-                   broker_json_text_of(subscription, "text"));
+        line_print("  subscription ", rt_json_text_of(subscription, "name"),
+                   rt_json_text_of(subscription, "text"));
     history_print(json_object_get(message, "history"));
     printf("\n");
 }
@@ -92,9 +89,8 @@ static void message_print(const json_t *message) {
 // Returns the answer about the copy that an event names, or NULL.
 static json_t *copy_ask(struct admin_session *session, const json_t *copy) {
     struct admin_words words = {
-        .items = {{RT_BYTES_LITERAL("topic"), rt_bytes_of(broker_json_text_of(copy, "topic")),
-                   true},
-                  {RT_BYTES_LITERAL("id"), rt_bytes_of(broker_json_text_of(copy, "id")), true}},
+        .items = {{RT_BYTES_LITERAL("topic"), rt_bytes_of(rt_json_text_of(copy, "topic")), true},
+                  {RT_BYTES_LITERAL("id"), rt_bytes_of(rt_json_text_of(copy, "id")), true}},
         .count = 2};
     struct rt_buf path = {0};
     bool is_valid = admin_text_fill(session, "{topic}/trace?id={id|path}", &words, &path);
@@ -145,10 +141,10 @@ static bool part_show(struct trace *trace) {
     trace->indexed += number_of(answer, "indexedEntries");
     trace->unread += number_of(answer, "opaqueEntries") + number_of(answer, "lostEntries");
     rt_buf_clear(&trace->from);
-    rt_buf_print(&trace->from, "%s%c", broker_json_text_of(answer, "next"), 0);
-    bool has_failed = *broker_json_text_of(answer, "error");
+    rt_buf_print(&trace->from, "%s%c", rt_json_text_of(answer, "next"), 0);
+    bool has_failed = *rt_json_text_of(answer, "error");
     if (has_failed)
-        pulsar_complain(trace->session->command, "%s", broker_json_text_of(answer, "error"));
+        pulsar_complain(trace->session->command, "%s", rt_json_text_of(answer, "error"));
     json_decref(answer);
     return !has_failed;
 }

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/config/config.h"
+#include "runtime/json/json.h"
 #include "runtime/loop.h"
 #include "runtime/text/time_text.h"
 
@@ -178,7 +178,7 @@ static rt_err wrong(const struct value *value, const char *what) {
 
 static void json_text(struct rt_bytes text, struct rt_buf *out) {
     json_t *value = json_stringn((const char *)text.data, text.size);
-    broker_json_print(value, out);  // prints null if the text is not UTF-8
+    rt_json_print(value, out);  // prints null if the text is not UTF-8
     json_decref(value);
 }
 

@@ -34,7 +34,7 @@ static bool list_fill(struct admin_session *session, const char *path, const cha
     json_t *answer = NULL;
     if (!word || word->is_given) return true;
     if (!admin_ask(session, "GET", path, RT_BYTES("", 0))) return false;
-    if (session->status != 200 || broker_json_parse(rt_bytes_of(session->body), &answer, &why)) {
+    if (session->status != 200 || rt_json_parse(rt_bytes_of(session->body), &answer, &why)) {
         admin_answer_show(session, "GET");
         return false;
     }

@@ -75,7 +75,7 @@ bool apply_has_amqp(struct apply *run, const struct apply_item *space) {
 static void queue_normalize(struct apply *run, struct apply_item *item) {
     json_t *arguments = json_object_get(item->value, "arguments");
     (void)run;
-    if (strcmp(broker_json_text_of(arguments, "x-queue-type"), "classic") == 0)
+    if (strcmp(rt_json_text_of(arguments, "x-queue-type"), "classic") == 0)
         json_object_del(arguments, "x-queue-type");
 }
 
@@ -90,10 +90,10 @@ static bool is_reserved(const char *name) {
 // Whether both ends of the binding are built in, or durable and not removed by this run.
 static bool has_ends(struct apply *run, const struct apply_item *space, const json_t *binding,
                      bool counts_file) {
-    const bool is_to_queue = strcmp(broker_json_text_of(binding, "destination_type"), "queue") == 0;
+    const bool is_to_queue = strcmp(rt_json_text_of(binding, "destination_type"), "queue") == 0;
     for (size_t i = 0; i < 2; i++) {
         const struct apply_kind *kind = i && is_to_queue ? &apply_queue : &apply_exchange;
-        const char *name = broker_json_text_of(binding, i ? "destination" : "source");
+        const char *name = rt_json_text_of(binding, i ? "destination" : "source");
         const struct apply_item *end = apply_item_find(run, &run->cluster, kind, space, name);
         if (!(kind == &apply_exchange && is_reserved(name)) &&
             (!end || end->is_hidden || end->is_removed) &&
@@ -108,7 +108,7 @@ void apply_amqp_take(struct apply *run, const struct apply_item *space, const js
         const json_t *all = json_object_get(definitions, section->name);
         for (size_t i = 0; i < json_array_size(all); i++) {
             const json_t *value = json_array_get(all, i);
-            const char *name = broker_json_text_of(value, "name");
+            const char *name = rt_json_text_of(value, "name");
             json_t *durable = json_object_get(value, "durable");
             if (section->kind == &apply_binding && !has_ends(run, space, value, false)) continue;
             if (section->kind == &apply_operator_policy) value = json_object_get(value, "value");
@@ -182,7 +182,7 @@ static void definition_set(struct apply *run, const struct apply_item *item) {
 
 static const char *member_encode(struct apply *run, const struct apply_item *item,
                                  const char *member) {
-    return users_encode(&run->arena, broker_json_text_of(item->value, member));
+    return users_encode(&run->arena, rt_json_text_of(item->value, member));
 }
 
 static void definition_remove(struct apply *run, const struct apply_item *item) {

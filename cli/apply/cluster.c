@@ -90,7 +90,7 @@ static bool topics_take(struct reading *self, const struct apply_request *reques
     if (request->status == 404 && !apply_request_finds_nothing(request))
         pulsar_complain("apply", "the broker may be older than this command");
     if (request->failure || !json_is_object(topics)) return false;
-    run->cluster_name = broker_json_text_of(request->answer, "cluster");
+    run->cluster_name = rt_json_text_of(request->answer, "cluster");
     if (strcmp(strstr(request->path, "after="), "after=") == 0)
         apply_policies_take(run, request->item, json_object_get(run->records, request->item->name));
     json_object_foreach(topics, name, row) topic_take(run, request->item, name, row);
@@ -105,7 +105,7 @@ static bool rules_take(struct reading *self, const struct apply_request *request
         json_t *rules = apply_keep(self->run, json_copy(json_array_get(all, i)));
         json_object_del(rules, "principal");
         apply_cluster_add(self->run, &apply_rules, request->item,
-                          broker_json_text_of(json_array_get(all, i), "principal"), rules);
+                          rt_json_text_of(json_array_get(all, i), "principal"), rules);
     }
     page_follow(self, request, rules_take);
     return true;
@@ -113,7 +113,7 @@ static bool rules_take(struct reading *self, const struct apply_request *request
 
 static bool lacks_amqp(const struct apply_request *request) {
     return request->status == 405 &&
-           strstr(broker_json_text_of(request->answer, "reason"), "no AMQP listener");
+           strstr(rt_json_text_of(request->answer, "reason"), "no AMQP listener");
 }
 
 static bool amqp_take(struct reading *self, const struct apply_request *request) {
@@ -204,17 +204,17 @@ static bool users_take(struct reading *self, const struct apply_request *request
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *row = json_array_get(all, i);
         struct apply_item *user =
-            apply_cluster_add(self->run, &apply_user, NULL, broker_json_text_of(row, "name"), row);
+            apply_cluster_add(self->run, &apply_user, NULL, rt_json_text_of(row, "name"), row);
         if (json_is_true(json_object_get(row, "hasPassword")))
-            user->password = broker_json_text_of(row, "hash");
+            user->password = rt_json_text_of(row, "hash");
     }
     page_follow(self, request, users_take);
     return true;
 }
 
 static bool settings_take(struct reading *self, const struct apply_request *request) {
-    self->run->cluster_name = broker_json_text_of(request->answer, "clusterName");
-    self->run->superuser_roles = broker_json_text_of(request->answer, "superUserRoles");
+    self->run->cluster_name = rt_json_text_of(request->answer, "clusterName");
+    self->run->superuser_roles = rt_json_text_of(request->answer, "superUserRoles");
     return !request->failure && self->run->cluster_name[0];
 }
 

@@ -100,7 +100,7 @@ json_t *apply_item_brief(struct apply *run, const struct apply_item *item) {
             json_object_del(brief, at->name);
     }
     const json_t *clusters = json_object_get(brief, "allowedClusters");
-    if (json_array_size(clusters) == 1 && broker_json_has_text(clusters, run->cluster_name))
+    if (json_array_size(clusters) == 1 && rt_json_has_text(clusters, run->cluster_name))
         json_object_del(brief, "allowedClusters");
     return brief;
 }

@@ -4,12 +4,12 @@
 
 #include "broker/auth/rules/rules.h"
 #include "broker/auth/user.h"
-#include "broker/half_names.h"
 #include "broker/http/call/call.h"
 #include "broker/listeners/kafka/topics/config_table.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/names/user_input.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/typed_names.h"
+#include "broker/records/partitions.h"
 #include "cli/apply/apply.h"
 #include "cli/users/users.h"
 #include "runtime/machine.h"
@@ -114,7 +114,7 @@ rt_err apply_clusters_check(const struct apply *run, const json_t *names, struct
     if (!json_array_size(names)) return rt_why_set(why, RT_EINVAL, "it needs at least one cluster");
     for (size_t i = 0; run->clusters && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (!broker_json_has_text(run->clusters, name))
+        if (!rt_json_has_text(run->clusters, name))
             return rt_why_set(why, RT_EINVAL, "the cluster '%s' does not exist", name);
     }
     return RT_OK;
@@ -245,7 +245,7 @@ static json_int_t partitions_of(const struct apply_item *topic) {
 
 static rt_err topic_check(struct apply *run, const struct apply_item *item, struct rt_why *why) {
     const long long count = partitions_of(item), old = item->twin ? partitions_of(item->twin) : 0;
-    const char *protocol = broker_json_text_of(item->value, "protocol");
+    const char *protocol = rt_json_text_of(item->value, "protocol");
     struct broker_name name;
     if (topic_name(run, item, &name) || strchr(item->name, '/') || name.partition >= 0 ||
         strcmp(item->name, ".") == 0 || strcmp(item->name, "..") == 0)
@@ -260,14 +260,14 @@ static rt_err topic_check(struct apply *run, const struct apply_item *item, stru
         return rt_why_set(why, RT_EINVAL, "it exists without partitions, and cannot get any");
     if (count < old)
         return rt_why_set(why, RT_EINVAL, "it has %lld partitions, and cannot lose any", old);
-    if (item->twin && strcmp(protocol, broker_json_text_of(item->twin->value, "protocol")) != 0)
+    if (item->twin && strcmp(protocol, rt_json_text_of(item->twin->value, "protocol")) != 0)
         return rt_why_set(why, RT_EINVAL, "it exists, and its protocol cannot change");
     return RT_OK;
 }
 
 // The nonce gives the topic the defaults of its protocol, such as Kafka's retention.
 static json_t *first_properties(struct apply *run, const struct apply_item *topic) {
-    const char *protocol = broker_json_text_of(topic->value, "protocol");
+    const char *protocol = rt_json_text_of(topic->value, "protocol");
     const bool is_of_kafka = strcmp(protocol, "kafka") == 0;
     uint64_t nonce = 0;
     if (!protocol[0]) return json_object();

@@ -42,8 +42,8 @@ void apply_requests_fini(struct apply_requests *requests) {
 // AMQP, with a note on each object that it has left as it was.
 static const char *edit_failure(struct apply *run, const struct apply_request *request) {
     for (size_t i = 0; i < json_array_size(request->body); i++) {
-        const char *reason = broker_json_text_of(json_array_get(request->answer, i), "reason");
-        const char *user = broker_json_text_of(json_array_get(request->body, i), "name");
+        const char *reason = rt_json_text_of(json_array_get(request->answer, i), "reason");
+        const char *user = rt_json_text_of(json_array_get(request->body, i), "name");
         if (reason[0] && user[0]) return rt_arena_print(&run->arena, "user %s: %s", user, reason);
         if (reason[0]) return reason;
     }
@@ -58,10 +58,10 @@ static void answer_take(struct apply *run, struct apply_request *request,
     struct rt_why why = {{0}};
     json_t *answer = NULL;
     request->status = exchange->err ? 0 : response->status;
-    if (!exchange->err && broker_json_parse(rt_buf_bytes(&response->body), &answer, &why))
+    if (!exchange->err && rt_json_parse(rt_buf_bytes(&response->body), &answer, &why))
         answer = NULL;
     request->answer = apply_keep(run, answer);
-    const char *reason = broker_json_text_of(answer, "reason");
+    const char *reason = rt_json_text_of(answer, "reason");
     if (exchange->err)
         request->failure = rt_arena_print(&run->arena, "%s: %s", exchange->answer.server,
                                           http_err_text(exchange->err));
@@ -77,7 +77,7 @@ static void answer_take(struct apply *run, struct apply_request *request,
 }
 
 bool apply_request_finds_nothing(const struct apply_request *request) {
-    const char *reason = broker_json_text_of(request->answer, "reason");
+    const char *reason = rt_json_text_of(request->answer, "reason");
     return request->status == 404 && (strstr(reason, "not exist") || strstr(reason, "not found"));
 }
 
@@ -96,7 +96,7 @@ void apply_failure_print(struct apply *run, const struct apply_request *request)
 
 static struct rt_bytes body_print(const json_t *body, struct rt_arena *arena) {
     struct rt_buf text = {0};
-    if (body) broker_json_print(body, &text);
+    if (body) rt_json_print(body, &text);
     const struct rt_bytes copy = rt_arena_copy(arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return copy;

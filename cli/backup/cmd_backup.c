@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/json.h"
 #include "broker/standby/token.h"
 #include "broker/storage/backup/snapshot.h"
 #include "cli/admin/admin_session.h"
@@ -11,6 +10,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/standby_key.h"
 #include "cli/status/status.h"
+#include "runtime/json/json.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
@@ -59,7 +59,7 @@ static const char *path_of(const struct admin_session *session) {
 
 static void progress_print(const json_t *run) {
     struct rt_buf line = {0};
-    rt_buf_print(&line, "%s", broker_json_text_of(run, "phase"));
+    rt_buf_print(&line, "%s", rt_json_text_of(run, "phase"));
     if (number_of(run, "newBytes")) {
         rt_buf_print(&line, ": ");
         status_size_print((double)number_of(run, "readBytes"), &line);
@@ -74,16 +74,16 @@ static int result_print(const json_t *run, bool is_json) {
     struct rt_buf line = {0};
     char time[RT_TIME_TEXT_SIZE];
     if (json_object_get(run, "error") || !number_of(run, "id")) {
-        pulsar_complain("backup", "%s", broker_json_text_of(run, "error"));
+        pulsar_complain("backup", "%s", rt_json_text_of(run, "error"));
         return CLI_FAILED;
     }
-    if (broker_json_text_of(run, "warning")[0])
-        pulsar_complain("backup", "warning: %s", broker_json_text_of(run, "warning"));
+    if (rt_json_text_of(run, "warning")[0])
+        pulsar_complain("backup", "warning: %s", rt_json_text_of(run, "warning"));
     if (is_json) {
-        broker_json_print(run, &line);
+        rt_json_print(run, &line);
     } else {
         rt_buf_print(&line, "the backup of %s is in %s: %" PRIu64 " ledgers, ",
-                     rt_time_print(number_of(run, "cutMs"), time), broker_json_text_of(run, "to"),
+                     rt_time_print(number_of(run, "cutMs"), time), rt_json_text_of(run, "to"),
                      number_of(run, "ledgers"));
         status_size_print((double)number_of(run, "uploadedBytes"), &line);
         rt_buf_print(&line, " uploaded");
@@ -132,8 +132,7 @@ static bool key_drop_if_serving(struct admin_session *session) {
     json_t *status = NULL;
     if (!session->own_headers) return true;
     if (!admin_ask(session, "GET", STANDBY_ROUTES "status", RT_BYTES(NULL, 0))) return false;
-    if (broker_json_parse(RT_BYTES(session->body, session->body_size), &status, NULL))
-        status = NULL;
+    if (rt_json_parse(RT_BYTES(session->body, session->body_size), &status, NULL)) status = NULL;
     const bool has_no_key = session->status == 404 || session->status == 412;
     if (has_no_key || json_is_true(json_object_get(status, "serves"))) session->own_headers = NULL;
     json_decref(status);
@@ -151,7 +150,7 @@ static int take(struct admin_session *session, const struct backup_flags *flags,
         return CLI_FAILED;
     }
     if (session->status != 200) return admin_answer_show(session, "POST");
-    if (broker_json_parse(answer, &run, NULL)) run = NULL;
+    if (rt_json_parse(answer, &run, NULL)) run = NULL;
     uint64_t number = number_of(run, "run");
     json_decref(run);
     if (number) return follow(session, flags, number);
@@ -168,13 +167,13 @@ static int body_make(struct admin_session *session, const struct backup_flags *f
         return CLI_FAILED;
     }
     json_t *value = json_object();
-    if (flags->to[0]) json_object_set_new(value, "to", broker_json_text(rt_bytes_of(flags->to)));
+    if (flags->to[0]) json_object_set_new(value, "to", rt_json_text(rt_bytes_of(flags->to)));
     if (flags->key_file[0]) {
         rt_base64_encode(RT_BYTES(key.bytes, sizeof(key.bytes)), false, body);
-        json_object_set_new(value, "keySha256", broker_json_text(rt_buf_bytes(body)));
+        json_object_set_new(value, "keySha256", rt_json_text(rt_buf_bytes(body)));
         rt_buf_clear(body);
     }
-    broker_json_print(value, body);
+    rt_json_print(value, body);
     json_decref(value);
     return CLI_OK;
 }

@@ -241,7 +241,7 @@ static int place_ask(struct check *self) {
     const int status = admin_session_open(&session, self->command, &self->flags.access);
     if (status) return status;
     json_t *answer = admin_get(&session, "backups", true);
-    const char *url = broker_json_text_of(answer, "url");
+    const char *url = rt_json_text_of(answer, "url");
     const bool is_known = *url && !backup_place_parse(url, &self->arena, &self->place, &why);
     if (is_known)
         fprintf(stderr, "the cluster's backups are in %s\n", url);

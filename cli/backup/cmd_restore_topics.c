@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/json.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "cli/backup/deleted_topics.h"
 #include "cli/backup/restore_online.h"
 #include "cli/backup/topics_from_backup.h"
 #include "cli/backup/topics_plan.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
+#include "runtime/json/json.h"
 #include "runtime/terminal.h"
 
 static const char command_name[] = "restore topics";
@@ -128,20 +128,20 @@ static bool is_wanted(const struct restoring *self, const struct broker_name *na
 
 // Objects of Pulsar and of early releases name only their cluster.
 static void object_take(struct restoring *self, json_t *object, struct rt_arena *arena) {
-    const char *key = broker_json_text_of(object, "key"), *index = strstr(key, "-index");
-    const char *instance = broker_json_text_of(object, "instance");
+    const char *key = rt_json_text_of(object, "key"), *index = strstr(key, "-index");
+    const char *instance = rt_json_text_of(object, "instance");
     struct broker_name name;
-    if (!name_parse(arena, broker_json_text_of(object, "managedLedgerName"), &name)) {
+    if (!name_parse(arena, rt_json_text_of(object, "managedLedgerName"), &name)) {
         line_print("", rt_arena_print(arena, "%s: NOT restored, its topic is not known: %s", key,
-                                      broker_json_text_of(object, "reason")));
+                                      rt_json_text_of(object, "reason")));
         self->failed++;
         return;
     }
-    size_t suffix = name.local.size - broker_partitions_local(&name).size;
+    size_t suffix = name.local.size - broker_name_base_local(&name).size;
     const char *whole = rt_arena_text(arena, RT_BYTES(name.full.data, name.full.size - suffix));
     if (!is_wanted(self, &name, whole)) return;
     if (!*instance)
-        instance = rt_arena_print(arena, "cluster-%s", broker_json_text_of(object, "cluster"));
+        instance = rt_arena_print(arena, "cluster-%s", rt_json_text_of(object, "cluster"));
     json_t *topic = member_need(member_need(self->installations, instance), whole);
     json_t *log = member_need(topic, rt_arena_print(arena, "%d", name.partition));
     json_object_set(log, index ? rt_arena_text(arena, RT_BYTES(key, (size_t)(index - key))) : key,
@@ -158,7 +158,7 @@ static bool objects_list(struct restoring *self) {
         const json_t *objects = json_object_get(page, "objects");
         for (size_t i = 0; i < json_array_size(objects); i++)
             object_take(self, json_array_get(objects, i), &arena);
-        const char *next = users_encode(&arena, broker_json_text_of(page, "next"));
+        const char *next = users_encode(&arena, rt_json_text_of(page, "next"));
         after = *next ? rt_arena_print(&self->arena, "&after=%s", next) : NULL;
         rt_arena_fini(&arena);
         if (!page) return false;
@@ -199,7 +199,7 @@ static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt
     for (size_t at = 0; at < json_array_size(attempts) && is_complete;) {
         size_t count = 0;
         for (; count < INSPECTIONS_AT_ONCE && at + count < json_array_size(attempts); count++) {
-            const char *key = broker_json_text_of(json_array_get(attempts, at + count), "key");
+            const char *key = rt_json_text_of(json_array_get(attempts, at + count), "key");
             questions[count] = (struct admin_question){
                 .path = rt_arena_print(arena, "restore/objects/%s?from=%s",
                                        users_encode(arena, key), self->from)};
@@ -276,7 +276,7 @@ static json_t *parts_send(struct restoring *self, const char *path, json_t *requ
         json_object_set_new(body, "isPartial", json_boolean(at < count));
         json_decref(answer);
         answer = users_send(&self->session, "PUT", path, body);
-    } while (at < count && strcmp(broker_json_text_of(answer, "state"), "partial") == 0);
+    } while (at < count && strcmp(rt_json_text_of(answer, "state"), "partial") == 0);
     return answer;
 }
 
@@ -293,7 +293,7 @@ static bool log_restore(struct restoring *self, const char *full, json_t *plan, 
             self->from, self->config.is_dry_run ? "true" : "false");
         answer = parts_send(self, path, request, json_object_get(plan, "ledgers"));
     }
-    const char *state = broker_json_text_of(answer, "state");
+    const char *state = rt_json_text_of(answer, "state");
     bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;
     log_print(self, full, plan, state, arena);
     self->restored += is_new;

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/terminal.h"
@@ -49,11 +49,11 @@ static void rows_print(struct run *self, const json_t *rows) {
         const json_t *row = sorted[i];
         line_print(stdout,
                    rt_arena_print(&self->arena, "%-16s  %-24s  %-24s  %12lld  %10lld  %s",
-                                  broker_json_text_of(row, "id"), time_text(self, row, "deletedMs"),
+                                  rt_json_text_of(row, "id"), time_text(self, row, "deletedMs"),
                                   time_text(self, row, "keptUntilMs"),
                                   json_integer_value(json_object_get(row, "bytes")),
                                   json_integer_value(json_object_get(row, "partitions")),
-                                  broker_json_text_of(row, "topic")));
+                                  rt_json_text_of(row, "topic")));
     }
 }
 
@@ -96,8 +96,8 @@ static bool name_choose(struct run *self, const char *given) {
     if (route && !rows) return false;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
-        if ((!is_space && strcmp(broker_json_text_of(row, "topic"), full) != 0) ||
-            (*id && strcmp(broker_json_text_of(row, "id"), id) != 0))
+        if ((!is_space && strcmp(rt_json_text_of(row, "topic"), full) != 0) ||
+            (*id && strcmp(rt_json_text_of(row, "id"), id) != 0))
             continue;
         is_found = true;
         if (!count_of(self->chosen, row, "id")) json_array_append(self->chosen, row);
@@ -115,23 +115,23 @@ static bool row_change(struct run *self, const json_t *row) {
     const struct deleted_request *request = self->request;
     struct admin_session *session = self->session;
     struct rt_arena *arena = &self->arena;
-    const char *topic = broker_json_text_of(row, "topic"), *route = route_of(self, topic);
+    const char *topic = rt_json_text_of(row, "topic"), *route = route_of(self, topic);
     const char *why = route ? NULL : "its name is invalid";
     json_t *answer = NULL;
     if (!request->purges && count_of(self->chosen, row, "topic") > 1)
         why =
             rt_arena_print(arena, "the name was deleted several times. For that of %s, add --id %s",
-                           time_text(self, row, "deletedMs"), broker_json_text_of(row, "id"));
+                           time_text(self, row, "deletedMs"), rt_json_text_of(row, "id"));
     if (!why) {
         const char *path =
-            rt_arena_print(arena, "%s/%s%s%s", route, broker_json_text_of(row, "id"),
+            rt_arena_print(arena, "%s/%s%s%s", route, rt_json_text_of(row, "id"),
                            *request->as ? "?as=" : "", users_encode(arena, request->as));
         if (!admin_ask(session, request->purges ? "DELETE" : "POST", path, RT_BYTES(NULL, 0)))
             return false;
-        if (broker_json_parse(RT_BYTES(session->body, session->body_size), &answer, NULL))
+        if (rt_json_parse(RT_BYTES(session->body, session->body_size), &answer, NULL))
             answer = NULL;
         if (session->status / 100 != 2)
-            why = rt_arena_print(arena, "%s (HTTP %d)", broker_json_text_of(answer, "reason"),
+            why = rt_arena_print(arena, "%s (HTTP %d)", rt_json_text_of(answer, "reason"),
                                  session->status);
     }
     const char *verb = request->purges ? "purged" : "restored";
@@ -140,7 +140,7 @@ static bool row_change(struct run *self, const json_t *row) {
     else
         line_print(stdout,
                    rt_arena_print(arena, "%s: %s%s%s", topic, verb, *request->as ? " as " : "",
-                                  *request->as ? broker_json_text_of(answer, "topic") : ""));
+                                  *request->as ? rt_json_text_of(answer, "topic") : ""));
     const json_t *notes = json_object_get(answer, "notes");
     for (size_t i = 0; i < json_array_size(notes); i++)
         line_print(stdout,

@@ -6,9 +6,9 @@
 
 #include "bookie/client/archive.h"
 #include "bookie/client/racks.h"
-#include "broker/pulsar_codes.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
+#include "broker/types/pulsar_codes.h"
 #include "runtime/latch.h"
 
 static const char *const roots[] = {

@@ -3,10 +3,10 @@
 #ifndef GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
 #define GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
 
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/storage/backup/restore.h"
 #include "proto/pulsar/managed_ledger.h"
+#include "runtime/json/json.h"
 
 struct opened_node {
     const char *path;

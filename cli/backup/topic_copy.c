@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "broker/backup/renumber.h"
-#include "broker/own_names.h"
-#include "broker/partitions.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/restored_topics.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/restored_names.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/backup/jump.h"
 #include "broker/storage/log/pages/pages.h"
 #include "broker/topic/queue_topic.h"
@@ -55,7 +55,7 @@ static rt_err refuse(struct run *run, const char *reason) {
 }
 
 static bool has_state(const struct part *part, const char *state) {
-    return strcmp(broker_json_text_of(part->claim, "state"), state) == 0;
+    return strcmp(rt_json_text_of(part->claim, "state"), state) == 0;
 }
 
 static int64_t claim_number(const struct part *part, const char *key) {
@@ -168,7 +168,7 @@ static rt_err parts_read(struct run *run) {
 static json_t *base64_of(struct rt_bytes bytes) {
     struct rt_buf text = {0};
     rt_base64_encode(bytes, false, &text);
-    json_t *value = broker_json_text(rt_buf_bytes(&text));
+    json_t *value = rt_json_text(rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return value;
 }
@@ -179,17 +179,17 @@ static rt_err ask(struct run *run, const struct part *part, const char *route, j
     struct admin_session *session = run->copy->session;
     struct rt_buf text = {0};
     json_t *value = NULL;
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     json_decref(body);
     const bool is_answered =
         admin_ask(session, "POST", rt_arena_print(&run->arena, "%s/%s", part->url, route),
                   rt_buf_bytes(&text));
     rt_buf_fini(&text);
     if (!is_answered) return refuse(run, "the broker does not answer");
-    rt_err err = broker_json_parse(RT_BYTES(session->body, session->body_size), &value, NULL);
+    rt_err err = rt_json_parse(RT_BYTES(session->body, session->body_size), &value, NULL);
     if (err || session->status >= 300)
         err = rt_why_set(&run->backup->why, RT_EREFUSED, "%s (HTTP %d)",
-                         broker_json_text_of(value, "reason"), session->status);
+                         rt_json_text_of(value, "reason"), session->status);
     if (!err && answer) {
         json_decref(*answer);
         *answer = json_incref(value);
@@ -277,7 +277,7 @@ static rt_err parts_claim(struct run *run, bool is_dry_run) {
                          &part->claim);
         if (err) return err;
         if (has_state(part, "exists"))
-            return existence_refuse(run, broker_json_text_of(part->claim, "mark"));
+            return existence_refuse(run, rt_json_text_of(part->claim, "mark"));
     }
     return RT_OK;
 }
@@ -297,7 +297,7 @@ static rt_err whole_create(struct run *run, const struct part *part) {
     json_t *former = NULL, *properties = json_object(), *value;
     struct rt_buf text = {0};
     const char *key;
-    RT_IGNORE(broker_json_parse(run->whole->data, &former, NULL));  // parts_read has parsed it
+    RT_IGNORE(rt_json_parse(run->whole->data, &former, NULL));  // parts_read has parsed it
     json_object_foreach(json_object_get(former, "properties"), key, value) {
         const char *kept = json_is_string(value) ? json_string_value(value) : "";
         kept = backup_renumber_setting(key, kept, run->nonce, &run->arena);
@@ -306,7 +306,7 @@ static rt_err whole_create(struct run *run, const struct part *part) {
     json_object_set_new(properties, BROKER_RESTORED_MARK, json_string(run->mark));
     json_t *record = json_pack("{s:I, s:b, s:o}", "partitions", (json_int_t)run->count, "deleted",
                                0, "properties", properties);
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     rt_err err = record_put(run, part, "partitions", "", rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(record);
@@ -411,8 +411,8 @@ static rt_err offsets_commit(struct run *run, const struct part *part) {
         struct rt_buf name = {0};
         if (offset >= 0 && !broker_name_decode(rt_bytes_of(part->cursors[i].name), &name))
             err = ask(run, part, "restoreOffset",
-                      json_pack("{s:o, s:I}", "mirror", broker_json_text(rt_buf_bytes(&name)),
-                                "offset", (json_int_t)offset),
+                      json_pack("{s:o, s:I}", "mirror", rt_json_text(rt_buf_bytes(&name)), "offset",
+                                (json_int_t)offset),
                       NULL);
         rt_buf_fini(&name);
     }

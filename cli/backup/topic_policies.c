@@ -5,10 +5,10 @@
 #include "broker/backup/renumber.h"
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/compaction/messages.h"
-#include "broker/schema.h"
 #include "broker/topic/entry.h"
+#include "broker/types/schema.h"
 #include "cli/backup/opened_backup.h"
 #include "proto/pulsar/schema_records.h"
 
@@ -156,7 +156,7 @@ static rt_err records_read(struct reading *self, const char *space, bool is_glob
         if (topic_policies_were_moved(node->data, node->version)) continue;
         rt_buf_print(&full, "persistent://%s/", space);
         rt_err err = broker_name_decode(rt_bytes_of(node->path + strlen(folder)), &full);
-        if (!err) err = broker_json_parse(node->data, &policies, NULL);
+        if (!err) err = rt_json_parse(node->data, &policies, NULL);
         json_object_del(policies, "movedAtVersion");
         json_object_set_new(self->scopes[is_global],
                             rt_arena_text(&self->arena, rt_buf_bytes(&full)), policies);

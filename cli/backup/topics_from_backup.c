@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "broker/backup/renumber.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/topic.h"
 #include "cli/backup/topic_copy.h"
@@ -69,7 +69,7 @@ static bool topic_add(struct restoring *self, const char *word) {
         return false;
     const bool is_renamed = *self->wish->as && name_parse(self, self->wish->as, &target);
     json_object_set_new(self->targets, rt_arena_text(&self->arena, name.full),
-                        broker_json_text(is_renamed ? target.full : name.full));
+                        rt_json_text(is_renamed ? target.full : name.full));
     return true;
 }
 
@@ -117,7 +117,7 @@ static bool space_create(struct restoring *self, const char *source, const char 
     json_t *policies = NULL, *value;
     const char *key;
     void *next;
-    if (!node || broker_json_parse(node->data, &policies, NULL)) policies = json_object();
+    if (!node || rt_json_parse(node->data, &policies, NULL)) policies = json_object();
     for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++)
         json_object_del(policies, dropped[i]);
     json_object_foreach_safe(policies, next, key, value) {

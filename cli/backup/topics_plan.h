@@ -2,7 +2,7 @@
 #ifndef GEMINGA_CLI_BACKUP_TOPICS_PLAN_H
 #define GEMINGA_CLI_BACKUP_TOPICS_PLAN_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // `found` has the attempts to offload the ledgers of one topic or partition, in any order. Each is
 // an object with "key", "ledger" and "modifiedMs", and either "damage", or "entries", "size" and

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/json.h"
 #include "k8s/keeper/objects.h"
 #include "runtime/file.h"
+#include "runtime/json/json.h"
 #include "runtime/text/base64.h"
 
 enum { TOKEN_SIZE = 16384, SILENCE_MS = 15000 };
@@ -67,7 +67,7 @@ static rt_err ask(struct keeper_api *api, const struct rt_http_client_request *r
     if (err)
         return rt_why_set(why, err, "%s does not answer: %s", request->url, http_err_text(err));
     *status = answer.response.status;
-    err = broker_json_parse(rt_buf_bytes(&answer.response.body), value, why);
+    err = rt_json_parse(rt_buf_bytes(&answer.response.body), value, why);
     rt_http_response_fini(&answer.response);
     return *status < 300 ? err : RT_OK;  // Refusals may be plain text.
 }
@@ -89,7 +89,7 @@ rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *p
                        json_t **answer, struct rt_why *why) {
     struct rt_buf headers = {0}, text = {0};
     int status = 0;
-    if (body) broker_json_print(body, &text);
+    if (body) rt_json_print(body, &text);
     json_decref(body);
     bool applies = strcmp(method, KEEPER_APPLY) == 0;
     if (applies) method = "PATCH";

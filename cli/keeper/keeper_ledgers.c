@@ -6,8 +6,8 @@
 
 #include "bookie/server/node/bk_config.h"
 #include "bookie/server/node/epoch.h"
-#include "broker/json.h"
 #include "runtime/address.h"
+#include "runtime/json/json.h"
 #include "runtime/latch.h"
 
 enum { SESSION_MS = 10000, RACKS_MIN = 2 };
@@ -214,7 +214,7 @@ static bool rack_put(json_t *record, const char *bookie, const char *rack) {
 static rt_err rack_write(struct keeper_ledgers *ledgers, const struct record_call *old,
                          const json_t *record, struct rt_why *why) {
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     struct record_call next = {.kind = old->call.err ? RECORD_CREATE : RECORD_WRITE,
                                .path = old->path,
                                .data = rt_buf_bytes(&text),
@@ -230,7 +230,7 @@ rt_err keeper_rack_set(struct keeper_ledgers *ledgers, const char *bookie, const
     json_t *record = NULL;
     struct record_call old = {.path = ledgers->access.racks.path, .arena = &arena};
     rt_err err = record_call(ledgers, &old, why);
-    if (!err) err = broker_json_parse(old.op.data, &record, why);
+    if (!err) err = rt_json_parse(old.op.data, &record, why);
     if (err == RT_ENOTFOUND) err = RT_OK;
     if (!err && !record) record = json_object();
     if (!err && !json_is_object(record))

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/backlog_reader.h"
 #include "broker/forms/version.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/types/backlog_reader.h"
 #include "cli/messages/message_choice.h"
 #include "cli/messages/message_print.h"
 #include "cli/messages/transaction_run.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/zk/zk_print.h"
 #include "runtime/text/base64.h"
 #include "runtime/utf8.h"

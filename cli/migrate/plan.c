@@ -42,8 +42,8 @@ void plan_add_finding(struct plan *plan, enum plan_level level, const char *subj
     va_end(arguments);
     json_array_append_new(plan->findings[level],
                           json_pack("{s:o, s:o, s:s*}", "subject",
-                                    broker_json_text(rt_bytes_of(subject)), "text",
-                                    broker_json_text(rt_bytes_of(text)), "remedy", remedy));
+                                    rt_json_text(rt_bytes_of(subject)), "text",
+                                    rt_json_text(rt_bytes_of(text)), "remedy", remedy));
 }
 
 // Each line may begin with "geminga COMMAND: ", which the subject replaces.
@@ -138,10 +138,10 @@ void plan_print(const struct plan *plan) {
 
 json_t *plan_json(const struct plan *plan) {
     json_t *all = json_pack(
-        "{s:o, s:O, s:O, s:O, s:O, s:I, s:I}", "version",
-        broker_json_text(rt_bytes_of(plan->version)), "apacheBrokers", plan->brokers,
-        "gemingaBrokers", plan->own_brokers, "bookies", plan->bookies, "workers", plan->workers,
-        "namespaces", (json_int_t)plan->namespace_count, "topics", (json_int_t)plan->topic_count);
+        "{s:o, s:O, s:O, s:O, s:O, s:I, s:I}", "version", rt_json_text(rt_bytes_of(plan->version)),
+        "apacheBrokers", plan->brokers, "gemingaBrokers", plan->own_brokers, "bookies",
+        plan->bookies, "workers", plan->workers, "namespaces", (json_int_t)plan->namespace_count,
+        "topics", (json_int_t)plan->topic_count);
     for (unsigned level = 0; level < PLAN_LEVELS; level++)
         json_object_set(all, levels[level].member, plan->findings[level]);
     json_object_set(all, "steps", plan->steps);

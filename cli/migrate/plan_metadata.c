@@ -157,7 +157,7 @@ static bool namespace_visit(struct plan_tree *tree, const char *path, unsigned d
                             void *context) {
     json_t *record = NULL;
     if (depth < 2 || !tree->answer.body.data.size ||
-        broker_json_parse(tree->answer.body.data, &record, NULL))
+        rt_json_parse(tree->answer.body.data, &record, NULL))
         return depth < 3;
     const char *filters = json_string_value(
         json_object_get(json_object_get(record, "entryFilters"), "entryFilterNames"));

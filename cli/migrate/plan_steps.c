@@ -13,7 +13,7 @@ static json_t *step_add(struct plan *plan, const char *text) {
     json_t *commands = json_array();
     json_array_append_new(
         plan->steps,
-        json_pack("{s:o, s:o}", "text", broker_json_text(rt_bytes_of(text)), "commands", commands));
+        json_pack("{s:o, s:o}", "text", rt_json_text(rt_bytes_of(text)), "commands", commands));
     return commands;
 }
 
@@ -23,7 +23,7 @@ RT_PRINTF(2, 3) static void command_add(json_t *commands, const char *format, ..
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    json_array_append_new(commands, broker_json_text(rt_bytes_of(text)));
+    json_array_append_new(commands, rt_json_text(rt_bytes_of(text)));
 }
 
 static const char *shell_word(struct plan *plan, const char *text) {

@@ -47,7 +47,7 @@ bool plan_tree_read(struct plan_tree *tree, const char *path) {
 
 json_t *plan_tree_json(struct plan_tree *tree, const char *path) {
     json_t *record = NULL;
-    if (!plan_tree_read(tree, path) || broker_json_parse(tree->answer.body.data, &record, NULL))
+    if (!plan_tree_read(tree, path) || rt_json_parse(tree->answer.body.data, &record, NULL))
         return NULL;
     return record;
 }
@@ -63,8 +63,7 @@ json_t *plan_tree_list(struct plan_tree *tree, const char *path) {
     struct rt_bytes *names = rt_arena_zero(&tree->answer.arena, found->count + 1, sizeof(*names));
     for (size_t i = 0; i < found->count; i++) names[i] = found->items[i];
     qsort(names, found->count, sizeof(*names), name_compare);
-    for (size_t i = 0; i < found->count; i++)
-        json_array_append_new(list, broker_json_text(names[i]));
+    for (size_t i = 0; i < found->count; i++) json_array_append_new(list, rt_json_text(names[i]));
     return list;
 }
 

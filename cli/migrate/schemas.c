@@ -60,7 +60,7 @@ static bool ask(struct copy *self, const char *method, const char *path, json_t 
                 bool may_lack) {
     struct admin_session *session = &self->session;
     struct rt_buf text = {0};
-    if (body) broker_json_print(body, &text);
+    if (body) rt_json_print(body, &text);
     json_decref(body);
     json_decref(self->answer);
     self->answer = NULL;
@@ -69,11 +69,11 @@ static bool ask(struct copy *self, const char *method, const char *path, json_t 
     const bool has_answered = admin_ask(session, method, target, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     if (!has_answered || (may_lack && session->status == 404)) return has_answered;
-    if (!broker_json_parse(RT_BYTES(session->body, session->body_size), &self->answer, NULL) &&
+    if (!rt_json_parse(RT_BYTES(session->body, session->body_size), &self->answer, NULL) &&
         session->status == 200)
         return true;
     // As JSON, since the text is another server's.
-    broker_json_print(json_object_get(self->answer, "message"), &text);
+    rt_json_print(json_object_get(self->answer, "message"), &text);
     pulsar_complain(command_name, "%s: %s %s is answered with %d: %.*s", session->answer.server,
                     method, target, session->status, (int)text.size, (const char *)text.data);
     rt_buf_fini(&text);
@@ -128,7 +128,7 @@ static const char *mode_path(struct copy *self, const char *name) {
 
 static bool mode_read(struct copy *self, const char *name) {
     if (!ask(self, "GET", mode_path(self, name), NULL, true)) return false;
-    const char *mode = broker_json_text_of(self->answer, "mode");
+    const char *mode = rt_json_text_of(self->answer, "mode");
     if (*mode && strcmp(mode, "READWRITE") != 0)
         json_object_set_new(self->modes, name, json_string(mode));
     return true;
@@ -258,8 +258,7 @@ static bool import_end(struct copy *self) {
     json_object_foreach(self->modes, name, mode) {
         const char *path = rt_arena_print(&self->arena, "%s?force=true", mode_path(self, name));
         if (!ask(self, "PUT", path, json_pack("{s:O}", "mode", mode), false)) return false;
-        printf("The subject %s keeps its mode %s.\n", name,
-               broker_json_text_of(self->answer, "mode"));
+        printf("The subject %s keeps its mode %s.\n", name, rt_json_text_of(self->answer, "mode"));
     }
     return mode_set(self, "READWRITE");
 }

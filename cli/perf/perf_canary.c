@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/perf/canary_checks.h"
 #include "runtime/address.h"
 #include "runtime/http/http_gate.h"

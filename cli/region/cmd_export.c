@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/region/export.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/digest/sha256.h"

@@ -24,7 +24,7 @@ static int service_await(struct region_run *run, struct pair_call *state) {
             return CLI_FAILED;
         }
         if (pair_now_ms(run) < until_ms) continue;
-        const char *problem = status ? broker_json_text_of(status, "problem") : state->why;
+        const char *problem = status ? rt_json_text_of(status, "problem") : state->why;
         pulsar_complain(run->session.command,
                         "the promotion goes on, but the cluster does not serve yet%s%s; see "
                         "`geminga region status`",
@@ -34,7 +34,7 @@ static int service_await(struct region_run *run, struct pair_call *state) {
 }
 
 static void steps_say(struct region_run *run, const json_t *status) {
-    const char *former = broker_json_text_of(status, "partnerUrl");
+    const char *former = rt_json_text_of(status, "partnerUrl");
     pair_say(run,
              "Move the clients to it. Stop the former primary if it runs: while it is cut "
              "off, it goes on confirming messages.");
@@ -74,7 +74,7 @@ static int promotion_ask(struct region_run *run, struct pair_call *state, struct
     if (is_ordinary_primary(state->value)) {
         pulsar_complain(run->session.command,
                         "%s is the primary already. To promote its standby, give --url %s",
-                        pair_name(state->value), broker_json_text_of(state->value, "partnerUrl"));
+                        pair_name(state->value), rt_json_text_of(state->value, "partnerUrl"));
         return CLI_FAILED;
     }
     if (pair_call_insist(run, order))

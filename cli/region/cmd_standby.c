@@ -37,7 +37,7 @@ static int pairing_end(struct region_run *run, struct pair_call *call) {
 
 // Appends a NUL.
 static void progress_describe(const struct pair_call *call, struct rt_buf *text) {
-    const char *problem = call->value ? broker_json_text_of(call->value, "problem") : call->why;
+    const char *problem = call->value ? rt_json_text_of(call->value, "problem") : call->why;
     const json_int_t behind = pair_number(call->value, "bytesBehind");
     rt_buf_clear(text);
     if (behind) status_size_print((double)behind, text);
@@ -83,7 +83,7 @@ static int seed_follow(struct region_run *run, struct pair_call *call) {
     }
     const json_int_t time_ms = pair_number(json_object_get(call->value, "cut"), "timeMs");
     pair_say(run, "The standby has everything that was confirmed before %s, and follows %s.",
-             pair_time_text(time_ms, &run->arena), broker_json_text_of(call->value, "partnerUrl"));
+             pair_time_text(time_ms, &run->arena), rt_json_text_of(call->value, "partnerUrl"));
     return pair_succeed(run, call->value);
 }
 
@@ -105,11 +105,10 @@ static int pairing_begin(struct region_run *run, struct pair_call *call) {
                             "--active and --url are the URLs at which the primary and the "
                             "standby reach each other; they cannot be equal, and localhost "
                             "works only for two clusters on one machine");
-    json_t *body =
-        json_pack("{s:o, s:o, s:b}", "activeUrl", broker_json_text(rt_bytes_of(active)), "url",
-                  broker_json_text(rt_bytes_of(url)), "discard", run->flags.discards);
+    json_t *body = json_pack("{s:o, s:o, s:b}", "activeUrl", rt_json_text(rt_bytes_of(active)),
+                             "url", rt_json_text(rt_bytes_of(url)), "discard", run->flags.discards);
     struct rt_buf text = {0};
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     json_decref(body);
     *call = (struct pair_call){
         .route = "pair", .is_post = true, .body = rt_arena_copy(&run->arena, rt_buf_bytes(&text))};

@@ -24,7 +24,7 @@ static int pair_ask_with_login(struct region_run *run, json_t **pair) {
     if (!admin_ask(session, "GET", "region/pair", RT_BYTES("", 0))) return CLI_FAILED;
     if (session->status == 404) return CLI_OK;  // a broker of 0.4
     if (session->status == 200 &&
-        !broker_json_parse(RT_BYTES(session->body, session->body_size), pair, NULL))
+        !rt_json_parse(RT_BYTES(session->body, session->body_size), pair, NULL))
         return CLI_OK;
     admin_answer_show(session, "GET");
     if (session->status == 503)
@@ -55,7 +55,7 @@ static void status_print(const struct region_run *run, json_t *pair, json_t *rep
     if (run->flags.is_json) {
         json_t *all = replication ? json_incref(replication) : json_object();
         if (pair) json_object_set(all, "pair", pair);
-        broker_json_print(all, &out);
+        rt_json_print(all, &out);
         rt_buf_print(&out, "\n");
         json_decref(all);
     } else {
@@ -79,7 +79,7 @@ static int status_show(struct region_run *run) {
                         "geo-replication is not shown; it needs the login of "
                         "a superuser, and a broker that serves");
     if (shown || replication) status_print(run, shown, replication);
-    if (shown ? *broker_json_text_of(shown, "problem") : !replication) status = CLI_FAILED;
+    if (shown ? *rt_json_text_of(shown, "problem") : !replication) status = CLI_FAILED;
     json_decref(replication);
     json_decref(pair);
     return status;

@@ -28,14 +28,14 @@ static bool serves(const struct pair_call *side) {
 }
 
 static bool is_named(const json_t *status, const char *region) {
-    return strcmp(broker_json_text_of(status, "region"), region) == 0;
+    return strcmp(rt_json_text_of(status, "region"), region) == 0;
 }
 
 // The partner need not answer.
 static int sides_read(struct switching *self) {
     struct region_run *run = self->run;
     if (!pair_call_insist(run, &self->own)) return pair_call_complain(run, &self->own);
-    const char *url = broker_json_text_of(self->own.value, "partnerUrl");
+    const char *url = rt_json_text_of(self->own.value, "partnerUrl");
     if (!*url) return FAIL(self, "this cluster has no partner; see `geminga region standby`");
     self->partner = pair_status_call(rt_arena_text(&run->arena, rt_bytes_of(url)));
     pair_call_insist(run, &self->partner);
@@ -54,7 +54,7 @@ static int target_find(struct switching *self) {
         return FAIL(self,
                     "--to must be the geminga.regionName of the standby; the clusters have "
                     "'%s' and '%s'",
-                    broker_json_text_of(own, "region"), broker_json_text_of(partner, "region"));
+                    rt_json_text_of(own, "region"), rt_json_text_of(partner, "region"));
     self->target = is_named(own, to) ? &self->own : &self->partner;
     self->source = is_named(own, to) ? &self->partner : &self->own;
     self->epoch = pair_number(self->source->value, "epoch");
@@ -153,10 +153,10 @@ static int switch_do(struct switching *self) {
     if (is_under_way) return outcome_await(self);
     if (!is(self->target, "standby"))
         return FAIL(self, "the role of %s is %s, and not standby", to,
-                    broker_json_text_of(self->target->value, "role"));
+                    rt_json_text_of(self->target->value, "role"));
     if (!is(self->source, "primary") && !is(self->source, "stopping"))
         return FAIL(self, "the partner of %s is not a primary; its role is %s", to,
-                    broker_json_text_of(self->source->value, "role"));
+                    rt_json_text_of(self->source->value, "role"));
     status = order_send(self);
     if (status) return status;
     pair_say(self->run, "The primary stops serving and ships its last cut to %s.", to);

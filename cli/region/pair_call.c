@@ -25,14 +25,14 @@ static void answer_take(const struct region_run *run, struct pair_call *call, co
                  "%.300s does not prove the key of --standby-key-file", url);
         return;
     }
-    if (broker_json_parse(rt_buf_bytes(&response->body), &value, NULL)) value = NULL;
+    if (rt_json_parse(rt_buf_bytes(&response->body), &value, NULL)) value = NULL;
     call->status = response->status;
     if (call->status == 200) {
         call->value = value;
         return;
     }
     snprintf(call->why, sizeof(call->why), "%.300s answers %d: %.600s", url, call->status,
-             broker_json_text_of(value, "reason"));
+             rt_json_text_of(value, "reason"));
     json_decref(value);
 }
 

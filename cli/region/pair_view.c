@@ -10,7 +10,7 @@
 enum { LINE_SIZE = 2048 };
 
 const char *pair_name(const json_t *status) {
-    const char *region = broker_json_text_of(status, "region");
+    const char *region = rt_json_text_of(status, "region");
     return *region ? region : "this cluster";
 }
 
@@ -51,7 +51,7 @@ int pair_succeed(const struct region_run *run, json_t *status) {
     struct rt_buf out = {0};
     if (!run->flags.is_json) return CLI_OK;
     standby_verdict_add(status);
-    broker_json_print(status, &out);
+    rt_json_print(status, &out);
     rt_buf_print(&out, "\n");
     fwrite(out.data, 1, out.size, stdout);
     rt_buf_fini(&out);
@@ -61,22 +61,20 @@ int pair_succeed(const struct region_run *run, json_t *status) {
 // THE SCREEN
 
 static const char *region_of(const json_t *side) {
-    const char *region = broker_json_text_of(side, "region");
+    const char *region = rt_json_text_of(side, "region");
     return *region ? region : "(no geminga.regionName)";
 }
 
 void pair_roles_print(const json_t *status, struct rt_buf *out) {
     const json_t *partner = json_object_get(status, "partner");
-    const char *url = broker_json_text_of(status, "partnerUrl");
+    const char *url = rt_json_text_of(status, "partnerUrl");
     if (standby_status_has_role(status, "unpaired"))
-        return line_print(out, "Cluster %s has no standby.",
-                          broker_json_text_of(status, "cluster"));
-    line_print(out, "This cluster:  %s, %s, %s", region_of(status),
-               broker_json_text_of(status, "role"),
+        return line_print(out, "Cluster %s has no standby.", rt_json_text_of(status, "cluster"));
+    line_print(out, "This cluster:  %s, %s, %s", region_of(status), rt_json_text_of(status, "role"),
                pair_is(status, "serves") ? "serves clients" : "serves no clients");
     if (json_is_object(partner))
         line_print(out, "Its partner:   %s, %s, at %s, heard %.1f s ago", region_of(partner),
-                   broker_json_text_of(partner, "role"), url,
+                   rt_json_text_of(partner, "role"), url,
                    (double)pair_number(partner, "silentMs") / 1000);
     else
         line_print(out, "Its partner:   %s%s", *url ? url : "none", *url ? ", not heard" : "");
@@ -114,7 +112,7 @@ static void gaps_print(const json_t *status, struct rt_buf *out) {
 }
 
 void pair_status_print(const json_t *status, struct rt_buf *out) {
-    const char *problem = broker_json_text_of(status, "problem");
+    const char *problem = rt_json_text_of(status, "problem");
     const bool is_fenced = standby_status_has_role(status, "fenced");
     pair_roles_print(status, out);
     if (standby_status_has_role(status, "unpaired")) return;

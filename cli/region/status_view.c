@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/json.h"
 #include "runtime/arena.h"
 #include "runtime/escape.h"
+#include "runtime/json/json.h"
 #include "runtime/mem.h"
 
 #define NUMBER "%" JSON_INTEGER_FORMAT
@@ -17,8 +17,8 @@ static json_int_t number_of(const json_t *object, const char *key) {
 }
 
 static int name_compare(const void *one, const void *other) {
-    return strcmp(broker_json_text_of(*(json_t *const *)one, "name"),
-                  broker_json_text_of(*(json_t *const *)other, "name"));
+    return strcmp(rt_json_text_of(*(json_t *const *)one, "name"),
+                  rt_json_text_of(*(json_t *const *)other, "name"));
 }
 
 void region_status_sort(json_t *status) {
@@ -58,7 +58,7 @@ static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_
     struct rt_buf clusters = {0};
     list_print(json_object_get(space, "clusters"), &clusters);
     if (!clusters.size) rt_buf_print(&clusters, json_is_object(loss) ? "(single topics)" : "-");
-    cells[0] = broker_json_text_of(space, "name");
+    cells[0] = rt_json_text_of(space, "name");
     cells[1] = rt_arena_print(arena, NUMBER, number_of(space, "topics"));
     cells[2] = rt_arena_text(arena, rt_buf_bytes(&clusters));
     cells[3] = loss_text(loss, "messages", "knownMessages", arena);
@@ -92,7 +92,7 @@ static void gaps_print(const char *place, const json_t *gaps, struct rt_buf *out
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i), *examples = json_object_get(gap, "examples");
         json_int_t count = number_of(gap, "count");
-        rt_buf_print(out, "  %s: %s: ", place, broker_json_text_of(gap, "text"));
+        rt_buf_print(out, "  %s: %s: ", place, rt_json_text_of(gap, "text"));
         if (!json_is_true(json_object_get(gap, "isUnknown")))
             rt_buf_print(out, NUMBER, count);
         else if (count)
@@ -109,7 +109,7 @@ static void troubles_print(const json_t *space, struct rt_buf *out) {
     const json_t *troubles = json_object_get(space, "heldUp");
     for (size_t i = 0; i < json_array_size(troubles); i++) {
         const char *text = json_string_value(json_array_get(troubles, i));
-        rt_buf_print(out, "  %s: ", broker_json_text_of(space, "name"));
+        rt_buf_print(out, "  %s: ", rt_json_text_of(space, "name"));
         rt_escape_text(out, rt_bytes_of(text ? text : ""), false);
         rt_buf_print(out, "\n");
     }
@@ -125,14 +125,14 @@ void region_status_print(const json_t *status, bool has_standby, struct rt_buf *
     const json_t *spaces = json_object_get(status, "namespaces");
     const json_t *silent = json_object_get(status, "silentBrokers");
     struct rt_buf troubles = {0}, gaps = {0};
-    rt_buf_print(out, "If cluster %s%s were lost now:\n\n", broker_json_text_of(status, "cluster"),
+    rt_buf_print(out, "If cluster %s%s were lost now:\n\n", rt_json_text_of(status, "cluster"),
                  has_standby ? " and its standby" : "");
     table_print(spaces, out);
     gaps_print("the cluster", json_object_get(status, "gaps"), &gaps);
     for (size_t i = 0; i < json_array_size(spaces); i++) {
         const json_t *space = json_array_get(spaces, i);
         troubles_print(space, &troubles);
-        gaps_print(broker_json_text_of(space, "name"), json_object_get(space, "gaps"), &gaps);
+        gaps_print(rt_json_text_of(space, "name"), json_object_get(space, "gaps"), &gaps);
     }
     section_print("Replication is held up:", &troubles, out);
     section_print("Not protected:", &gaps, out);
@@ -141,8 +141,8 @@ void region_status_print(const json_t *status, bool has_standby, struct rt_buf *
                      number_of(status, "backupAgeSeconds"));
     else
         rt_buf_print(out, "\nThere is no backup.\n");
-    if (*broker_json_text_of(status, "copy"))
-        rt_buf_print(out, "Note: %s.\n", broker_json_text_of(status, "copy"));
+    if (*rt_json_text_of(status, "copy"))
+        rt_buf_print(out, "Note: %s.\n", rt_json_text_of(status, "copy"));
     if (!json_array_size(silent)) return;
     rt_buf_print(out, "More may be unprotected, since these brokers have not answered: ");
     list_print(silent, out);

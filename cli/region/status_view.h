@@ -2,7 +2,7 @@
 #ifndef GEMINGA_CLI_REGION_STATUS_VIEW_H
 #define GEMINGA_CLI_REGION_STATUS_VIEW_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 void region_status_sort(json_t *status);  // its namespaces, by name
 void region_status_print(const json_t *status, bool has_standby, struct rt_buf *out);

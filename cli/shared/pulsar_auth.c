@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/json.h"
 #include "cli/shared/password.h"
 #include "cli/shared/unknown_word.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
+#include "runtime/json/json.h"
 #include "runtime/small_file.h"
 #include "runtime/text_file.h"
 
@@ -89,7 +89,7 @@ static rt_err user_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags
     if (err) return err;
     json_t *pair = json_pack("{s:s,s:s}", "userId", flags.user, "password", password);
     if (!pair) return rt_why_set(why, RT_EINVAL, "--user is not text in UTF-8");
-    broker_json_print(pair, &params);
+    rt_json_print(pair, &params);
     auth->plugin = "basic";
     auth->params = rt_arena_text(&auth->arena, rt_buf_bytes(&params));
     json_decref(pair);

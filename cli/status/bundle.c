@@ -63,7 +63,7 @@ static void json_add(struct bundle *self, const char *name, json_t *value, const
 // Returns NULL unless the text is a JSON object.
 static json_t *object_parse(struct rt_bytes text) {
     json_t *value = NULL;
-    if (broker_json_parse(text, &value, NULL)) return NULL;
+    if (rt_json_parse(text, &value, NULL)) return NULL;
     if (json_is_object(value)) return value;
     json_decref(value);
     return NULL;
@@ -194,8 +194,8 @@ static void brokers_add(struct bundle *self, const json_t *load, const json_t *k
     const char *id;
     json_t *report;
     json_object_foreach(json_object_get(load, "brokers"), id, report) {
-        const char *plain = broker_json_text_of(report, "webServiceUrl"),
-                   *url = broker_json_text_of(report, "webServiceUrlTls");
+        const char *plain = rt_json_text_of(report, "webServiceUrl"),
+                   *url = rt_json_text_of(report, "webServiceUrlTls");
         if (strncmp(url, "https:", strlen("https:")) != 0) url = "";
         if (!is_secure && plain[0]) url = plain;
         if (!json_object_get(known, id) && !url_add(self, self->brokers, url, true))
@@ -213,7 +213,7 @@ static void cluster_add(struct bundle *self) {
     json_t *known = json_object(), *load = NULL, *backups = NULL;
     for (const struct http_exchange *at = all; at->request.url; at += TARGETS) {
         json_t *view = answer_of(&at[VIEW]);
-        json_object_set_new(known, broker_json_text_of(view, "brokerId"), json_true());
+        json_object_set_new(known, rt_json_text_of(view, "brokerId"), json_true());
         json_decref(view);
         if (!load) load = answer_of(&at[LOAD]);
         if (!backups) backups = answer_of(&at[BACKUPS]);

@@ -5,8 +5,8 @@
 #ifndef GEMINGA_CLI_STATUS_BUNDLE_H
 #define GEMINGA_CLI_STATUS_BUNDLE_H
 
-#include "broker/json.h"
 #include "runtime/bytes.h"
+#include "runtime/json/json.h"
 
 struct admin_access;
 

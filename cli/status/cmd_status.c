@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_session.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status.h"
@@ -71,7 +71,7 @@ static bool damage_acknowledge(struct admin_session *session, const json_t *dama
         json_array_append(ids, json_object_get(json_array_get(reports, i), "id"));
     json_t *body =
         json_pack("{s:o, s:O?}", "ids", ids, "omitted", json_object_get(damage, "omitted"));
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     bool is_done = admin_ask(session, "POST", "bookies/damage/acknowledge", rt_buf_bytes(&text));
     if (is_done && session->status >= 300) is_done = admin_answer_show(session, "POST") == CLI_OK;
     if (is_done) fprintf(stderr, "damage reports acknowledged: %zu\n", json_array_size(reports));
@@ -99,7 +99,7 @@ static int status_show(struct admin_session *session, const struct status_config
     status_ask(session, &facts, &findings);
     if (config->json) {
         json_t *all = status_json(&facts, &findings);
-        broker_json_print(all, &out);
+        rt_json_print(all, &out);
         rt_buf_print(&out, "\n");
         json_decref(all);
     } else if (facts.load) {

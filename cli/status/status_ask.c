@@ -4,7 +4,7 @@
 
 #include "broker/health/findings.h"
 #include "broker/health/survey.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/shared/pause.h"
 #include "runtime/arena.h"
 #include "runtime/loop.h"
@@ -77,8 +77,8 @@ static json_t *report_ask(struct admin_session *session) {
 
 // Never a plain address for a session with TLS. NULL: there is none.
 static const char *url_of(const struct admin_session *session, const json_t *load) {
-    const char *plain = broker_json_text_of(load, "webServiceUrl");
-    const char *secure = broker_json_text_of(load, "webServiceUrlTls");
+    const char *plain = rt_json_text_of(load, "webServiceUrl");
+    const char *secure = rt_json_text_of(load, "webServiceUrlTls");
     if (strncmp(session->access->url, "https:", 6) != 0 && plain[0]) return plain;
     return strncmp(secure, "https:", 6) == 0 ? secure : NULL;
 }
@@ -115,7 +115,7 @@ static json_t *report_improve(struct admin_session *session, json_t *report) {
 static void refusal_explain(struct admin_session *session, json_t *problems) {
     const int status = session->status;
     json_t *health = status == 503 ? admin_get(session, "/health", false) : NULL;
-    const char *state = broker_json_text_of(health, "status"), *url = session->access->url;
+    const char *state = rt_json_text_of(health, "status"), *url = session->access->url;
     if (*state && strcmp(state, "ok") != 0)
         health_standby_add(problems, url, state);
     else

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/kafka_names.h"
-#include "broker/mirror_names.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/kafka.h"
+#include "broker/names/mirrors.h"
 #include "cli/topics/commands.h"
 #include "cli/topics/groups.h"
 
@@ -38,17 +38,17 @@ static void foreign_topics_add(struct view *view, json_t *group, const json_t *r
                              : BROKER_SHARE_GROUP_PREFIX;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        const char *topic = broker_json_text_of(row, "topic");
+        const char *topic = rt_json_text_of(row, "topic");
         char *full = rt_arena_print(&view->arena, "persistent://%s", topic);
         broker_kafka_name_escape(full, strlen(full));
         if (!strchr(topic, '/') || !json_object_get(row, "offset") ||
-            broker_json_has_text(topics, full))
+            rt_json_has_text(topics, full))
             continue;
         json_array_append_new(topics, json_string(full));
         json_array_append_new(json_object_get(group, "cursors"),
                               json_pack("{s:s, s:s+++}", "topic", full, "subscription", prefix,
-                                        broker_json_text_of(group, "namespace"), "/",
-                                        broker_json_text_of(group, "name")));
+                                        rt_json_text_of(group, "namespace"), "/",
+                                        rt_json_text_of(group, "name")));
     }
 }
 
@@ -84,11 +84,11 @@ static void cursors_describe(json_t *group) {
     const json_t *cursor;
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
-        json_array_append_new(rows, json_pack("{s:s, s:I, s:s, s:I}", "topic",
-                                              broker_json_text_of(cursor, "partition"), "lag",
-                                              view_number(cursor, "lag"), "lagUnit",
-                                              broker_json_text_of(cursor, "lagUnit"), "bytes",
-                                              view_number(cursor, "backlogSize")));
+        json_array_append_new(
+            rows,
+            json_pack("{s:s, s:I, s:s, s:I}", "topic", rt_json_text_of(cursor, "partition"), "lag",
+                      view_number(cursor, "lag"), "lagUnit", rt_json_text_of(cursor, "lagUnit"),
+                      "bytes", view_number(cursor, "backlogSize")));
     }
     // The listener counts a queue's messages, and its subscription may count less.
     if (group_kind_of(group) == GROUP_QUEUE && i == 1) {
@@ -106,13 +106,13 @@ static void reasons_describe(struct view *view, json_t *group) {
     json_t *reasons = json_array(), *reason;
     size_t i = 0, j = 0, count = 0;
     json_array_foreach(cursors, i, cursor) {
-        const char *full = broker_json_text_of(cursor, "topic");
+        const char *full = rt_json_text_of(cursor, "topic");
         if (count && strcmp(whys[count - 1].name, full) == 0) continue;
         whys[count++] = (struct admin_question){
             .name = full,
             .path = rt_arena_print(
                 &view->arena, "%s/why-blocked",
-                view_subscription_path(view, full, broker_json_text_of(cursor, "subscription")))};
+                view_subscription_path(view, full, rt_json_text_of(cursor, "subscription")))};
     }
     view_get_all(view, whys, count);
     for (i = 0; i < count; i++) {
@@ -129,8 +129,7 @@ static void reasons_describe(struct view *view, json_t *group) {
 }
 
 static json_t *cell_of(const json_t *row, const char *key) {
-    if (strcmp(key, "topic") == 0)
-        return json_string(view_topic_short(broker_json_text_of(row, key)));
+    if (strcmp(key, "topic") == 0) return json_string(view_topic_short(rt_json_text_of(row, key)));
     return strcmp(key, "lag") == 0 ? group_lag_cell(row) : view_cell(row, key);
 }
 

@@ -12,14 +12,14 @@ enum { HOLDERS_SHOWN = 2 };
 
 static void holder_add(json_t *holders, const json_t *cursor) {
     const enum group_kind kind = group_kind_of_cursor(cursor);
-    const char *key = broker_json_text_of(cursor, "subscription");
+    const char *key = rt_json_text_of(cursor, "subscription");
     if (!json_is_true(json_object_get(cursor, "holds")) || !view_number(cursor, "backlogSize"))
         return;
     if (!json_object_get(holders, key))
         json_object_set_new(holders, key,
                             json_pack("{s:s, s:s}", "kind",
                                       kind == GROUP_ANY ? "broker" : group_kinds[kind], "name",
-                                      broker_json_text_of(cursor, "name")));
+                                      rt_json_text_of(cursor, "name")));
     view_add(json_object_get(holders, key), "bytes", view_number(cursor, "backlogSize"));
 }
 
@@ -36,7 +36,7 @@ static json_t *holders_of(const json_t *topic, json_t *groups) {
             const json_t *cursor = json_array_get(cursors, i);
             holder_add(holders, cursor);
             if (group_kind_of_cursor(cursor) != GROUP_ANY)
-                json_object_set(groups, broker_json_text_of(cursor, "subscription"), json_true());
+                json_object_set(groups, rt_json_text_of(cursor, "subscription"), json_true());
         }
         if (json_object_get(details, "retentionMs")) retaining = details;
         keeps_unclaimed |= json_object_get(details, "keepsUnclaimed") != NULL;
@@ -89,11 +89,11 @@ static void duration_print(json_int_t ms, struct rt_buf *out) {
 }
 
 static void holder_print(struct view *view, const json_t *holder, struct rt_buf *out) {
-    const char *kind = broker_json_text_of(holder, "kind");
+    const char *kind = rt_json_text_of(holder, "kind");
     const json_int_t ms = view_number(holder, "limitMs"), bytes = view_number(holder, "limitBytes");
     rt_buf_print(out, "%s%s", out->size ? ", " : "", kind);
     if (json_object_get(holder, "name"))
-        rt_buf_print(out, " %s (%s)", broker_json_text_of(holder, "name"),
+        rt_buf_print(out, " %s (%s)", rt_json_text_of(holder, "name"),
                      view_size_text(view, view_number(holder, "bytes")));
     if (ms > 0) duration_print(ms, out);
     if (bytes > 0) rt_buf_print(out, " up to %s", view_size_text(view, bytes));
@@ -111,7 +111,7 @@ static json_t *holders_cell(struct view *view, const json_t *row, size_t shown) 
         else if (i == shown)
             rt_buf_print(&text, ", further groups");
     }
-    json_t *cell = text.size ? broker_json_text(rt_buf_bytes(&text)) : NULL;
+    json_t *cell = text.size ? rt_json_text(rt_buf_bytes(&text)) : NULL;
     rt_buf_fini(&text);
     return cell;
 }
@@ -133,7 +133,7 @@ static void topics_print(struct view *view, const char *first, const json_t *top
         const bool is_plain =
             json_is_integer(json_object_get(row, "partitions")) && !view_number(row, "partitions");
         json_array_append_new(
-            rows, VIEW_ROW(json_string(view_topic_short(broker_json_text_of(row, "topic"))),
+            rows, VIEW_ROW(json_string(view_topic_short(rt_json_text_of(row, "topic"))),
                            is_plain ? NULL : view_cell(row, "partitions"),
                            view_size_cell(view, row, "bookieBytes"),
                            view_size_cell(view, row, "bucketBytes"), rate_cell(row),

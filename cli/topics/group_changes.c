@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/kafka_names.h"
+#include "broker/names/kafka.h"
 #include "cli/messages/message_choice.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/topics/commands.h"
@@ -28,10 +28,10 @@ static bool subscriptions_change(struct view *view, const json_t *group, const c
     const json_t *cursor;
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
-        const char *full = broker_json_text_of(cursor, "topic");
+        const char *full = rt_json_text_of(cursor, "topic");
         if (strcmp(full, previous) == 0) continue;
         const char *path =
-            view_subscription_path(view, full, broker_json_text_of(cursor, "subscription"));
+            view_subscription_path(view, full, rt_json_text_of(cursor, "subscription"));
         if (!view_change(view, method, rt_arena_print(&view->arena, "%s%s", path, last), NULL)) {
             if (i) pulsar_complain(view->session.command, "the group was changed on other topics");
             return false;
@@ -79,7 +79,7 @@ static const char *kafka_topic_of(struct view *view, const json_t *group) {
     if (!view->flags.topic[0]) return "";
     const char *full = view_topic_full(view, view->flags.topic);
     const bool is_own =
-        strcmp(view_topic_space(view, full), broker_json_text_of(group, "namespace")) == 0;
+        strcmp(view_topic_space(view, full), rt_json_text_of(group, "namespace")) == 0;
     const char *name = is_own ? strrchr(full, '/') + 1 : strstr(full, "://") + strlen("://");
     return rt_arena_text(&view->arena, broker_kafka_name_of(rt_bytes_of(name), &view->arena));
 }
@@ -117,7 +117,7 @@ static json_t *cursors_reset(struct view *view, const json_t *group, const struc
     const json_t *cursor;
     size_t i = 0;
     json_array_foreach(json_object_get(group, "cursors"), i, cursor) {
-        const char *part = broker_json_text_of(cursor, "partition");
+        const char *part = rt_json_text_of(cursor, "partition");
         json_t *after = skips_all ? json_integer(0) : bytes_since(view, part, time_ms);
         if (!after) break;
         json_array_append_new(rows,
@@ -142,7 +142,7 @@ static void reset_print(struct view *view, const json_t *partitions, bool has_of
     const json_t *row;
     size_t i = 0, uncounted = 0;
     json_array_foreach(partitions, i, row) {
-        json_t *topic = json_string(view_topic_short(broker_json_text_of(row, "topic")));
+        json_t *topic = json_string(view_topic_short(rt_json_text_of(row, "topic")));
         json_int_t forward = view_number(row, "bytes") - view_number(row, "newBytes");
         if (json_object_get(row, "offset"))
             forward = view_number(row, "newOffset") - view_number(row, "offset");
@@ -209,7 +209,7 @@ static int group_reset(struct view *view) {
 
 static const char *deletion_obstacle(const struct view *view, const json_t *group) {
     const enum group_kind kind = group_kind_of(group);
-    const bool is_active = strcmp(broker_json_text_of(group, "state"), "active") == 0;
+    const bool is_active = strcmp(rt_json_text_of(group, "state"), "active") == 0;
     if (kind == GROUP_ROCKETMQ || kind == GROUP_ROCKETMQ_POP)
         return "RocketMQ's own protocol deletes its groups: use mqadmin deleteSubGroup -r true";
     if (kind == GROUP_MQTT) return "it ends with the subscription of its last session";
@@ -245,9 +245,9 @@ static int chosen_delete(struct view *view, const json_t *chosen) {
         const json_t *cursor = json_array_get(json_object_get(group, "cursors"), 0);
         const bool has_topic = group_kind_of(group) == GROUP_SUBSCRIPTION;
         const char *title =
-            rt_arena_print(&view->arena, "%s %s%s%s", broker_json_text_of(group, "kind"),
-                           broker_json_text_of(group, "name"), has_topic ? " of " : "",
-                           has_topic ? view_topic_short(broker_json_text_of(cursor, "topic")) : "");
+            rt_arena_print(&view->arena, "%s %s%s%s", rt_json_text_of(group, "kind"),
+                           rt_json_text_of(group, "name"), has_topic ? " of " : "",
+                           has_topic ? view_topic_short(rt_json_text_of(cursor, "topic")) : "");
         const char *obstacle = deletion_obstacle(view, group);
         if (!obstacle && !flags->is_dry && !group_delete(view, group))
             obstacle = "the request has failed";
@@ -276,7 +276,7 @@ static int groups_delete(struct view *view) {
     if (!pattern && is_chosen)
         is_chosen = !json_array_append(chosen, group_choose(view, groups, view->words[0]));
     json_array_foreach(groups, i, group) {
-        if (pattern && rt_pattern_matches(pattern, rt_bytes_of(broker_json_text_of(group, "name"))))
+        if (pattern && rt_pattern_matches(pattern, rt_bytes_of(rt_json_text_of(group, "name"))))
             json_array_append(chosen, group);
     }
     if (is_chosen && !json_array_size(chosen))

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 
@@ -16,7 +16,7 @@ static const char *const cursor_kinds[GROUP_KINDS] = {
     "rocketmqGroup", "rocketmqPopGroup", "amqpQueue",  "mqttSharedSubscription"};
 
 static enum group_kind kind_find(const char *const *names, const json_t *object) {
-    const char *name = broker_json_text_of(object, "kind");
+    const char *name = rt_json_text_of(object, "kind");
     for (enum group_kind kind = GROUP_ANY; kind < GROUP_KINDS; kind++) {
         if (strcmp(names[kind], name) == 0) return kind;
     }
@@ -64,10 +64,10 @@ static void kafka_groups_add(struct view *view, json_t *groups, const struct adm
     const json_t *rows = json_object_get(list->answer, "groups");
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        const bool shares = strcmp(broker_json_text_of(row, "type"), "share") == 0;
+        const bool shares = strcmp(rt_json_text_of(row, "type"), "share") == 0;
         json_t *group = group_add(view, groups, shares ? GROUP_KAFKA_SHARE : GROUP_KAFKA,
-                                  list->name, broker_json_text_of(row, "name"));
-        const bool is_idle = strcmp(broker_json_text_of(row, "state"), "Empty") == 0;
+                                  list->name, rt_json_text_of(row, "name"));
+        const bool is_idle = strcmp(rt_json_text_of(row, "state"), "Empty") == 0;
         json_object_set_new(group, "state", json_string(is_idle ? "idle" : "active"));
     }
 }
@@ -77,11 +77,11 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_que
     for (size_t i = 0; i < json_array_size(list->answer); i++) {
         const json_t *row = json_array_get(list->answer, i);
         json_t *group =
-            group_add(view, groups, GROUP_QUEUE, list->name, broker_json_text_of(row, "name"));
+            group_add(view, groups, GROUP_QUEUE, list->name, rt_json_text_of(row, "name"));
         json_t *messages = json_object_get(row, "messages");
         const json_t *consumers = json_object_get(row, "consumers");
         // A stream keeps what its consumers have read.
-        if (strcmp(broker_json_text_of(row, "type"), "stream") != 0) {
+        if (strcmp(rt_json_text_of(row, "type"), "stream") != 0) {
             json_object_set(group, "lag", json_is_integer(messages) ? messages : json_null());
             json_object_set_new(group, "lagUnit", json_string("messages"));
         }
@@ -90,7 +90,7 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_que
                             : json_integer_value(consumers) ? json_string("active")
                                                             : json_string("idle"));
         if (!json_is_integer(messages))
-            view_note_unknown(view, "the messages of queue %s", broker_json_text_of(row, "name"));
+            view_note_unknown(view, "the messages of queue %s", rt_json_text_of(row, "name"));
     }
 }
 
@@ -126,7 +126,7 @@ static void listeners_ask(struct view *view, const struct survey *survey, json_t
 static json_t *group_of_cursor(struct view *view, json_t *groups, const char *full,
                                const json_t *cursor) {
     const enum group_kind kind = group_kind_of_cursor(cursor);
-    const char *name = broker_json_text_of(cursor, "name");
+    const char *name = rt_json_text_of(cursor, "name");
     const char *place = kind == GROUP_SUBSCRIPTION ? full : view_topic_space(view, full);
     const char *slash = strchr(name, '/');
     slash = slash ? strchr(slash + 1, '/') : NULL;
@@ -148,13 +148,13 @@ static void cursor_add(json_t *group, const json_t *topic, const char *part, jso
     json_object_set_new(cursor, "partition", json_string(part));
     json_array_append(json_object_get(group, "cursors"), cursor);
     // The lack of a consumer may be intended, so it does not hide another reason.
-    const char *before = broker_json_text_of(group, "blocked");
+    const char *before = rt_json_text_of(group, "blocked");
     if (reason && (!before[0] || strcmp(before, "noConsumers") == 0))
         json_object_set(group, "blocked", reason);
 }
 
 static void topic_groups_add(struct view *view, json_t *groups, const json_t *topic) {
-    const char *part, *full = broker_json_text_of(topic, "topic");
+    const char *part, *full = rt_json_text_of(topic, "topic");
     const json_t *row;
     json_object_foreach(json_object_get(topic, "parts"), part, row) {
         const json_t *cursors = json_object_get(json_object_get(row, "details"), "cursors");
@@ -168,10 +168,10 @@ static void topic_groups_add(struct view *view, json_t *groups, const json_t *to
 
 // A sum of different units is an estimate. An empty backlog is exact in each of them.
 static void lag_add(json_t *group, const json_t *cursor) {
-    const char *unit = broker_json_text_of(cursor, "lagUnit");
+    const char *unit = rt_json_text_of(cursor, "lagUnit");
     if (!view_number(group, "lag"))
         json_object_set_new(group, "lagUnit", json_string(unit));
-    else if (view_number(cursor, "lag") && strcmp(unit, broker_json_text_of(group, "lagUnit")) != 0)
+    else if (view_number(cursor, "lag") && strcmp(unit, rt_json_text_of(group, "lagUnit")) != 0)
         json_object_set_new(group, "lagUnit", json_string("estimatedMessages"));
     view_add(group, "lag", view_number(cursor, "lag"));
 }
@@ -182,18 +182,18 @@ static void group_sum_up(json_t *group, const json_t *doubts) {
     const enum group_kind kind = group_kind_of(group);
     const bool is_listed = json_object_get(group, "state") != NULL;
     const char *place = kind == GROUP_SUBSCRIPTION
-                            ? broker_json_text_of(json_array_get(cursors, 0), "topic")
-                            : broker_json_text_of(group, "namespace");
+                            ? rt_json_text_of(json_array_get(cursors, 0), "topic")
+                            : rt_json_text_of(group, "namespace");
     bool is_active = false, is_doubtful = json_object_get(doubts, place) != NULL;
     if (kind == GROUP_QUEUE && is_listed) return;
     for (size_t i = 0; i < json_array_size(cursors); i++) {
         const json_t *cursor = json_array_get(cursors, i);
         lag_add(group, cursor);
         is_active |= json_is_true(json_object_get(cursor, "isActive"));
-        is_doubtful |= json_object_get(doubts, broker_json_text_of(cursor, "topic")) != NULL;
+        is_doubtful |= json_object_get(doubts, rt_json_text_of(cursor, "topic")) != NULL;
     }
     // The coordinator knows that a group has no members before its mirrors do.
-    if (strcmp(broker_json_text_of(group, "state"), "idle") == 0 && view_number(group, "lag") &&
+    if (strcmp(rt_json_text_of(group, "state"), "idle") == 0 && view_number(group, "lag") &&
         !json_object_get(group, "blocked"))
         json_object_set_new(group, "blocked", json_string("noConsumers"));
     if (is_doubtful) json_object_set_new(group, "lag", json_null());
@@ -214,7 +214,7 @@ json_t *groups_of(struct view *view, const struct survey *survey) {
     size_t i = 0;
     listeners_ask(view, survey, groups);
     json_array_foreach(topics, i, topic) {
-        const char *full = broker_json_text_of(topic, "topic");
+        const char *full = rt_json_text_of(topic, "topic");
         topic_groups_add(view, groups, topic);
         if (survey_topic_is_known(topic)) continue;
         json_object_set_new(doubts, full, json_true());
@@ -257,7 +257,7 @@ json_t *group_choose(struct view *view, const json_t *groups, const char *name) 
     json_t *chosen = NULL, *group;
     size_t i = 0, count = 0;
     json_array_foreach(groups, i, group) {
-        if (strcmp(broker_json_text_of(group, "name"), name) != 0) continue;
+        if (strcmp(rt_json_text_of(group, "name"), name) != 0) continue;
         chosen = group;
         count++;
     }
@@ -277,9 +277,9 @@ json_t *group_choose(struct view *view, const json_t *groups, const char *name) 
 
 const char *group_listener_path(struct view *view, const json_t *group, const char *last,
                                 const char *key) {
-    const char *name = users_encode(&view->arena, broker_json_text_of(group, "name"));
+    const char *name = users_encode(&view->arena, rt_json_text_of(group, "name"));
     return view_listener_path(view, group_is_of_kafka(group) ? "kafka" : "amqp",
-                              broker_json_text_of(group, "namespace"),
+                              rt_json_text_of(group, "namespace"),
                               rt_arena_print(&view->arena, "%s?%s=%s", last, key, name));
 }
 
@@ -292,7 +292,7 @@ static json_t *topics_cell(const json_t *group) {
 }
 
 json_t *group_lag_cell(const json_t *row) {
-    const char *unit = broker_json_text_of(row, "lagUnit");
+    const char *unit = rt_json_text_of(row, "lagUnit");
     const long long lag = view_number(row, "lag");
     if (lag && strcmp(unit, "entries") == 0)
         return json_sprintf("%lld %s", lag, lag == 1 ? "entry" : "entries");

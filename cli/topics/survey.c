@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 
@@ -13,7 +13,7 @@ enum { PAGE_ROWS = 5000, LOADS_AT_ONCE = 32, LOADING_MS = 10000, LISTS = 3 };
 static json_t *topic_add(struct survey *survey, struct rt_bytes full, bool is_partitioned) {
     json_t *topic = json_object_getn(survey->topics, (const char *)full.data, full.size);
     if (topic || (survey->topic && !rt_bytes_equal(full, rt_bytes_of(survey->topic)))) return topic;
-    topic = json_pack("{s:o, s:b, s:{}}", "topic", broker_json_text(full), "isPartitioned",
+    topic = json_pack("{s:o, s:b, s:{}}", "topic", rt_json_text(full), "isPartitioned",
                       is_partitioned, "parts");
     json_object_setn_new_nocheck(survey->topics, (const char *)full.data, full.size, topic);
     return topic;
@@ -93,7 +93,7 @@ bool survey_list(struct view *view, struct survey *survey) {
     survey->spaces = json_object();
     survey->topics = json_object();
     if (survey->topic) survey->space = view_topic_space(view, survey->topic);
-    json_t *spaces = survey->space ? json_pack("[o]", broker_json_text(rt_bytes_of(survey->space)))
+    json_t *spaces = survey->space ? json_pack("[o]", rt_json_text(rt_bytes_of(survey->space)))
                                    : spaces_ask(view);
     const size_t count = LISTS * json_array_size(spaces);
     struct admin_question *lists = rt_arena_zero(&view->arena, count + 1, sizeof(*lists));
@@ -132,7 +132,7 @@ static const char *page_take(struct view *view, struct survey *survey, const jso
     const char *full = NULL;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
-        full = broker_json_text_of(row, "topic");
+        full = rt_json_text_of(row, "topic");
         if (!view->flags.has_internal &&
             json_object_get(json_object_get(row, "details"), "isInternal"))
             json_object_del(survey->topics, full);
@@ -244,7 +244,7 @@ static json_t *brokers_list(struct view *view, const struct survey *survey) {
     json_t *page = view_ask(view, "GET", page_path(view, &no_topic, NULL, ""), NULL);
     json_t *brokers = page ? json_array() : NULL;
     json_array_extend(brokers, json_object_get(page, "brokers"));
-    if (page && !broker_json_has_text(brokers, broker_json_text_of(page, "broker")))
+    if (page && !rt_json_has_text(brokers, rt_json_text_of(page, "broker")))
         json_array_append(brokers, json_object_get(page, "broker"));
     json_decref(page);
     return brokers;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/listeners/kafka/topics/config_table.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/topics/commands.h"
 #include "cli/topics/survey.h"
@@ -238,7 +238,7 @@ static int chosen_delete(struct view *view, const json_t *topics) {
     int status = CLI_OK;
     for (size_t i = 0; i < json_array_size(topics); i++) {
         const json_t *topic = json_array_get(topics, i);
-        const char *full = broker_json_text_of(topic, "topic");
+        const char *full = rt_json_text_of(topic, "topic");
         const char *path =
             rt_arena_print(&view->arena, "%s%s?force=%s", view_topic_path(view, full),
                            flags->is_dry                                           ? "/deletable"

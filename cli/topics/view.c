@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/own_flags.h"
 #include "cli/shared/pulsar_run.h"
@@ -176,7 +176,7 @@ json_t *view_ask(struct view *view, const char *method, const char *path, json_t
     if (body) return users_send(session, method, path, body);
     if (!admin_ask(session, method, path, RT_BYTES("", 0))) return NULL;
     if (session->status < 300 &&
-        !broker_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
+        !rt_json_parse_content(RT_BYTES(session->body, session->body_size), &answer, NULL))
         return answer ? answer : json_null();
     admin_answer_show(session, method);
     return NULL;
@@ -259,9 +259,9 @@ json_t *view_sorted(json_t *items, const char *number, const char *first, const 
     json_t *sorted = json_array();
     for (size_t i = 0; i < count; i++) {
         json_t *item = at ? json_object_iter_value(at) : json_array_get(items, i);
-        rows[i] = (struct sorted){number ? json_number_value(json_object_get(item, number)) : 0,
-                                  broker_json_text_of(item, first),
-                                  broker_json_text_of(item, second), item};
+        rows[i] =
+            (struct sorted){number ? json_number_value(json_object_get(item, number)) : 0,
+                            rt_json_text_of(item, first), rt_json_text_of(item, second), item};
         at = json_object_iter_next(items, at);
     }
     qsort(rows, count, sizeof(*rows), sorted_compare);

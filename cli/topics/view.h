@@ -40,9 +40,9 @@ struct view {
 // `action`. It prints what is unknown, which makes that status a failure.
 int view_run(const struct cli_call *call, const char *noun, size_t words_min, size_t words_max,
              int (*action)(struct view *view));
-#define view_note_unknown(view, ...)                                     \
-    json_array_append_new((view)->unknown, broker_json_text(rt_bytes_of( \
-                                               rt_arena_print(&(view)->arena, __VA_ARGS__))))
+#define view_note_unknown(view, ...)       \
+    json_array_append_new((view)->unknown, \
+                          rt_json_text(rt_bytes_of(rt_arena_print(&(view)->arena, __VA_ARGS__))))
 static inline bool view_is_given(const char *flag) {
     return flag && flag[0];
 }

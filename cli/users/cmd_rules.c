@@ -103,13 +103,13 @@ static void word_print(struct rt_buf *line, const char *word) {
 }
 
 static void acl_print(struct rt_buf *line, const json_t *acl, struct rt_arena *arena) {
-    const char *host = broker_json_text_of(acl, "host");
+    const char *host = rt_json_text_of(acl, "host");
     word_print(line, "kafka");
-    word_print(line, broker_json_text_of(acl, "permission"));
-    word_print(line, broker_json_text_of(acl, "operation"));
-    word_print(line, rt_arena_print(arena, "%s:%s", broker_json_text_of(acl, "resourceType"),
-                                    broker_json_text_of(acl, "name")));
-    if (strcasecmp(broker_json_text_of(acl, "patternType"), "PREFIXED") == 0)
+    word_print(line, rt_json_text_of(acl, "permission"));
+    word_print(line, rt_json_text_of(acl, "operation"));
+    word_print(line, rt_arena_print(arena, "%s:%s", rt_json_text_of(acl, "resourceType"),
+                                    rt_json_text_of(acl, "name")));
+    if (strcasecmp(rt_json_text_of(acl, "patternType"), "PREFIXED") == 0)
         word_print(line, "--prefix");
     if (!host[0] || strcmp(host, "*") == 0) return;
     word_print(line, "--from");
@@ -124,7 +124,7 @@ static void form_print(struct rt_buf *line, const char *kind, const json_t *rule
         if (!fits) continue;
         word_print(line, form->word);
         for (size_t i = 0; form->members[i]; i++)
-            word_print(line, broker_json_text_of(rule, form->members[i]));
+            word_print(line, rt_json_text_of(rule, form->members[i]));
         return;
     }
 }
@@ -137,7 +137,7 @@ static void rules_print(json_t *rules, struct rt_arena *arena) {
     json_object_foreach(rules, kind, list) {
         json_array_foreach(list, i, rule) {
             rt_buf_clear(&line);
-            word_print(&line, broker_json_text_of(rules, "principal"));
+            word_print(&line, rt_json_text_of(rules, "principal"));
             if (strcmp(kind, "kafka") == 0)
                 acl_print(&line, rule, arena);
             else
@@ -219,7 +219,7 @@ static int verdict_show(struct users_run *run) {
     if (flags->is_json)
         admin_value_print(verdict);
     else
-        printf("%s: %s\n", is_allowed ? "yes" : "no", broker_json_text_of(verdict, "reason"));
+        printf("%s: %s\n", is_allowed ? "yes" : "no", rt_json_text_of(verdict, "reason"));
     json_decref(verdict);
     return is_allowed ? CLI_OK : CLI_FAILED;
 }

@@ -36,7 +36,7 @@ bool users_import_read(struct users_import *import, const char *path, struct rt_
 static json_t *shown(const char *text) {
     struct rt_buf escaped = {0};
     rt_escape_text(&escaped, rt_bytes_of(text), false);
-    json_t *value = broker_json_text(rt_buf_bytes(&escaped));
+    json_t *value = rt_json_text(rt_buf_bytes(&escaped));
     rt_buf_fini(&escaped);
     return value;
 }

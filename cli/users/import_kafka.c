@@ -22,7 +22,7 @@ static bool properties_read(struct users_import *import, json_t *values) {
     rt_properties_init(&reader, text);
     while (!(err = rt_properties_next(&reader)))
         json_object_set_new(values, (const char *)reader.key.data,
-                            broker_json_text(rt_buf_bytes(&reader.value)));
+                            rt_json_text(rt_buf_bytes(&reader.value)));
     if (err != RT_ENOTFOUND)
         pulsar_complain(import->session.command, "%s:%u: %s", path, reader.entry_line,
                         reader.error);

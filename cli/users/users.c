@@ -58,12 +58,12 @@ json_t *users_send(struct admin_session *session, const char *method, const char
         pulsar_complain(session->command, "an argument is not text in UTF-8");
         return NULL;
     }
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     json_decref(body);
     bool is_answered = admin_ask(session, method, path, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     if (!is_answered) return NULL;
-    if (session->status < 300 && !broker_json_parse(rt_bytes_of(session->body), &answer, NULL))
+    if (session->status < 300 && !rt_json_parse(rt_bytes_of(session->body), &answer, NULL))
         return answer ? answer : json_null();
     admin_answer_show(session, method);
     return NULL;

@@ -11,8 +11,8 @@
 #include "broker/auth/origins.h"
 #include "broker/auth/passwords.h"
 #include "broker/auth/rules/ruling.h"
-#include "broker/half_names.h"
 #include "broker/listeners/pulsar/forwarded_client.h"
+#include "broker/names/staging_topics.h"
 #include "tests/fuzz/fuzz.h"
 
 // Each hash of a valid file is valid, and no hash matches another password.
@@ -37,7 +37,7 @@ static void grants_check(struct rt_bytes bytes) {
     struct broker_name topic;
     struct rt_why why;
     json_t *space = NULL;
-    if (broker_json_parse(bytes, &space, &why)) return;
+    if (rt_json_parse(bytes, &space, &why)) return;
     rt_err err = broker_name_parse(RT_BYTES_LITERAL("persistent://t/n/one-partition-1"), &topic);
     struct broker_access_request wish = {.action = BROKER_PRODUCE, .topic = &topic};
     bool may = broker_grants_allow(NULL, space, "app-1", &wish);
@@ -74,7 +74,7 @@ static void rules_check(struct rt_bytes bytes) {
     struct broker_rules *rules = NULL, *again = NULL;
     json_t *value = NULL, *written = json_object();
     struct rt_why why;
-    if (!broker_json_parse_content(bytes, &value, &why) &&
+    if (!rt_json_parse_content(bytes, &value, &why) &&
         !broker_rules_parse(principal, value, &arena, &rules, &why)) {
         questions_ask(rules);
         for (const struct broker_rule_list *list = rules->of; list < rules->of + BROKER_RULE_KINDS;
@@ -100,7 +100,7 @@ static void origins_check(struct rt_bytes bytes) {
     struct rt_arena arena = {0};
     json_t *value = NULL;
     void *parsed = NULL;
-    if (!broker_json_parse(bytes, &value, NULL) && json_is_object(value) &&
+    if (!rt_json_parse(bytes, &value, NULL) && json_is_object(value) &&
         !broker_origins_form.parse(RT_BYTES_LITERAL("k"), value, &arena, &parsed, NULL)) {
         const struct broker_origins *origins = parsed;
         for (size_t i = 0; i < origins->count; i++)

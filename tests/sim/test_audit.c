@@ -7,7 +7,7 @@
 
 #include "broker/auth/audit.h"
 #include "broker/auth/auth.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 #include "runtime/metrics/metrics.h"
 #include "runtime/sim/sim.h"
 #include "runtime/text_file.h"
@@ -79,8 +79,7 @@ static void lines_read(void) {
     for (struct rt_bytes left = rt_buf_bytes(&text); left.size;) {
         size_t size = (size_t)((uint8_t *)memchr(left.data, '\n', left.size) - left.data);
         json_t *line = NULL;
-        cr_assert(size < 4096 &&
-                  !broker_json_parse_content(RT_BYTES(left.data, size), &line, NULL));
+        cr_assert(size < 4096 && !rt_json_parse_content(RT_BYTES(left.data, size), &line, NULL));
         json_array_append_new(world.lines, line);
         left = rt_bytes_skip(left, size + 1);
     }

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 #include "tests/sim/regions/pair.h"
 
 #define QUEUE "/api/queues/%2F/q"

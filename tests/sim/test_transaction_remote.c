@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/coordinators/transactions/remote.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "tests/sim/client/brokers.h"
 
 static struct {

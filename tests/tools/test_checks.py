@@ -147,6 +147,10 @@ class Maps(Tree):
                      "proto/more/README.md:1: is missing"):
             self.assertIn(line, self.check()[1])
 
+    def test_root_of_the_broker_has_no_sources(self):
+        self.write("broker/README.md", "`a.h`\n")
+        self.assert_violation("broker/a.h", "", 1, "choose a folder")
+
     def test_file_that_is_gone_must_not_be_named(self):
         self.assert_violation("proto/README.md", "| `wire.c` | frames |\n| `gone.c` | no |\n", 2, "not in this folder")
 
@@ -193,9 +197,9 @@ class Includes(Tree):
 
     def test_folders_of_the_broker_have_an_order(self):
         for path in ("broker/topic/topic.h", "broker/parts/parts.h", "broker/parts/dedup/dedup.h",
-                     "broker/parts/idle.h", "broker/names.h"):
+                     "broker/parts/idle.h", "broker/names/topic.h"):
             self.write(path, guarded(path, "struct x;\n"))
-        for path, header in (("broker/topic/a.c", "broker/names.h"),
+        for path, header in (("broker/topic/a.c", "broker/names/topic.h"),
                              ("broker/parts/idle.c", "broker/parts/parts.h"),
                              ("broker/parts/dedup/a.c", "broker/parts/dedup/dedup.h"),
                              ("broker/http/a.c", "broker/parts/dedup/dedup.h"),
@@ -205,7 +209,7 @@ class Includes(Tree):
             self.write(header, guarded(header, "struct x;\n"))
         for path, header, sentence in (
                 ("broker/topic/b.c", "broker/parts/idle.h", "broker/topic/ may not include"),
-                ("broker/names.c", "broker/topic/topic.h", "broker/./ may not include"),
+                ("broker/names/a.c", "broker/topic/topic.h", "broker/names/ may not include"),
                 ("broker/http/call/a.c", "broker/http/topics/a.h", "broker/http/call/ may not include"),
                 ("broker/listeners/a/b.c", "broker/topic/topic.h", "through broker/service/ only"),
                 ("broker/listeners/a/c.c", "client/client.h", "through broker/service/ only"),
@@ -442,6 +446,7 @@ class Build(Tree):
 
     def setUp(self):
         super().setUp()
+        (self.root / "broker/topic.h").unlink()
         self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 4.4)\nproject(x NONE)\n"
                    "set(GEMINGA_CHECKS ON)\ninclude(cmake/Checks.cmake)\n")
         for folder in [path for path in self.root.rglob("*") if path.is_dir()]:
@@ -460,11 +465,11 @@ class Build(Tree):
 
     def test_build_fails_on_a_planted_include_and_recovers(self):
         self.assertEqual(self.build().returncode, 0)
-        self.write("broker/a.c", '#include "cli/shared/command.h"\n')
+        self.write("client/a.c", '#include "cli/shared/command.h"\n')
         failed = self.run_tool("ninja", "-C", "out")
         self.assertNotEqual(failed.returncode, 0)
-        self.assertIn("broker/a.c:1: ", failed.stdout)
-        self.write("broker/a.c", '#include "broker/topic.h"\n')
+        self.assertIn("client/a.c:1: ", failed.stdout)
+        self.write("client/a.c", '#include "client/client.h"\n')
         self.assertEqual(self.run_tool("ninja", "-C", "out").returncode, 0)
         self.assertIn("no work to do", self.run_tool("ninja", "-C", "out").stdout)
 

@@ -65,7 +65,7 @@ class Distances(unittest.TestCase):
                    "tests/unit/runner.c": '#include "tests/lib/seeds.h"\n'}
         for path, distance in (("tests/unit/raft/test_vote.c", Distance.OWN), ("meta/raft/vote.c", Distance.SUBJECT),
                                ("meta/server/tree.c", Distance.TIER), ("runtime/loop.c", Distance.TIER),
-                               ("tests/unit/runner.c", Distance.TIER), ("broker/names.c", Distance.UNTOUCHED)):
+                               ("tests/unit/runner.c", Distance.TIER), ("broker/names/topic.c", Distance.UNTOUCHED)):
             self.assertEqual(distance_of_compiled(sources, {path}), distance, path)
 
 

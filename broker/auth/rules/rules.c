@@ -289,7 +289,7 @@ const char *broker_rule_kind_name(enum broker_rule_kind kind) {
 }
 
 static void text_set(json_t *item, const char *key, struct rt_bytes text) {
-    json_object_set_new(item, key, broker_json_text(text.size ? text : RT_BYTES_LITERAL("")));
+    json_object_set_new(item, key, rt_json_text(text.size ? text : RT_BYTES_LITERAL("")));
 }
 
 json_t *broker_rule_json(const struct broker_rule *rule) {

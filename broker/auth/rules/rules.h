@@ -18,8 +18,8 @@
 #define GEMINGA_BROKER_AUTH_RULES_RULES_H
 
 #include "broker/auth/rules/question.h"
-#include "broker/json.h"
-#include "broker/roles.h"
+#include "broker/types/roles.h"
+#include "runtime/json/json.h"
 
 #define BROKER_PRINCIPAL_PREFIX "User:"
 #define BROKER_PRINCIPAL_EVERYBODY "User:*"

@@ -3,11 +3,11 @@
 #include "broker/auth/rules/mosquitto.h"
 #include "broker/auth/rules/named_reader.h"
 #include "broker/auth/rules/rabbitmq.h"
-#include "broker/half_names.h"
-#include "broker/kafka_names.h"
-#include "broker/own_names.h"
-#include "broker/partitions.h"
-#include "broker/standby_names.h"
+#include "broker/names/former_standby.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/kafka.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "runtime/text/suffix.h"
 
 // One question to Kafka's ACLs.
@@ -36,7 +36,7 @@ static bool names_any(const struct broker_acl *acl, const struct query *query) {
     return true;
 }
 
-// A Deny on a topic holds however the two names are spelled (broker/kafka_names.h).
+// A Deny on a topic holds however the two names are spelled (broker/names/kafka.h).
 static bool acl_names(const struct broker_acl *acl, struct rt_bytes name) {
     if (acl->denies && acl->resource == BROKER_ON_TOPIC &&
         (acl->is_prefixed || name.size == acl->name.size) &&
@@ -134,14 +134,14 @@ static bool names_literally(const struct broker_acl *acl, const struct query *qu
 bool broker_rules_name_reader(const struct broker_subject *subject,
                               const struct broker_name *topic) {
     const struct query query = {subject, BROKER_ON_TOPIC, BROKER_OP_READ,
-                                broker_partitions_local(topic), names_literally};
+                                broker_name_base_local(topic), names_literally};
     return topic_allowance(query).rule != NULL;
 }
 
 // An ACL names the partitioned topic. Half messages belong to the producers of their target, as
 // with grants, and are closed to a role that may not read the target.
 static struct broker_ruling topic_ask(struct query query, const struct broker_name *topic) {
-    query.name = broker_partitions_local(topic);
+    query.name = broker_name_base_local(topic);
     struct broker_ruling ruling = topic_denial(query, query.name);
     const enum broker_half_role half = broker_half_role_of(topic, &query.name);
     if (!ruling.rule && (half == BROKER_HALF_COMPANION || half == BROKER_HALF_LETTERS)) {

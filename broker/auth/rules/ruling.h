@@ -26,7 +26,7 @@ struct broker_ruling {
 // A role, and all rules of one namespace that apply to it. Each pointer may be NULL.
 struct broker_subject {
     struct rt_bytes role;  // empty: none, or anonymousUserRole
-    struct rt_ip host;     // as in broker/roles.h
+    struct rt_ip host;     // as in broker/types/roles.h
     bool takes_any_host;   // an ACL with a host matches if it allows; the caller asks again later
     const struct broker_rules *own, *anonymous, *everybody;
 };

@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/digest/siphash.h"
+#include "runtime/json/json.h"
 #include "runtime/text/hex.h"
 
 enum { NUMBER_DIGITS = 3 };
@@ -70,7 +70,7 @@ uint64_t bucket_digest(struct rt_bytes record, const json_t *formers) {
          at = json_object_iter_next((json_t *)formers, at)) {
         rt_buf_clear(&text);
         rt_buf_print(&text, "%s:", json_object_iter_key(at));
-        broker_json_print(json_object_iter_value(at), &text);
+        rt_json_print(json_object_iter_value(at), &text);
         digest += rt_siphash(0, 1, rt_buf_bytes(&text));
     }
     rt_buf_fini(&text);
@@ -83,7 +83,7 @@ static void entry_add(struct bucket *bucket, const char *key, const json_t *json
     struct rt_why why = {{0}};
     void *value = NULL;
     rt_buf_clear(scratch);
-    broker_json_print(json, scratch);
+    rt_json_print(json, scratch);
     added->entry.key = rt_bytes_of(rt_arena_text(&bucket->arena, rt_bytes_of(key)));
     added->entry.text = rt_arena_copy(&bucket->arena, rt_buf_bytes(scratch));
     added->is_former = is_former;
@@ -136,7 +136,7 @@ struct bucket *bucket_parse(enum broker_table_kind kind, unsigned number,
                               .digest = bucket_digest(record, formers),
                               .arena.chunk_size = record.size < 1024 ? 1024 : 0,
                               .version = -1};
-    bucket->is_damaged = broker_json_parse(record, &object, &why) || !json_is_object(object) ||
+    bucket->is_damaged = rt_json_parse(record, &object, &why) || !json_is_object(object) ||
                          !keys_belong(kind, number, object);
     if (!bucket->is_damaged) entries_add(bucket, object, formers);
     json_decref(object);
@@ -176,9 +176,9 @@ const struct bucket_entry *bucket_find(const struct bucket *bucket, struct rt_by
 }
 
 void bucket_print_entry(struct rt_bytes key, struct rt_bytes text, struct rt_buf *record) {
-    json_t *quoted = broker_json_text(key);
+    json_t *quoted = rt_json_text(key);
     rt_buf_append(record, RT_BYTES(record->size ? "," : "{", 1));
-    broker_json_print(quoted, record);
+    rt_json_print(quoted, record);
     rt_buf_append(record, RT_BYTES_LITERAL(":"));
     rt_buf_append(record, text);
     json_decref(quoted);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables_private.h"
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
 
 // THE DRAFT
 

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables_private.h"
-#include "broker/json.h"
-#include "broker/names.h"
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
+#include "broker/names/topic.h"
 #include "meta/client/records_commit.h"
+#include "runtime/json/json.h"
 #include "runtime/utf8.h"
 
 enum {
@@ -188,14 +188,14 @@ static rt_err item_merge(struct merging *merging, const struct place *place, str
     merging->merged_bytes += merging->text.size;
     if (merging->merged_bytes > MERGED_BYTES_MAX)
         return rt_why_set(why, RT_ETOOBIG, "The request has too many edits of one name; join them");
-    rt_err err = broker_json_parse(rt_buf_bytes(&merging->text), &value, why);
+    rt_err err = rt_json_parse(rt_buf_bytes(&merging->text), &value, why);
     if (merging->text.size && !json_is_object(value)) {
         json_decref(value);
         value = json_object();
     }
     if (!err) err = edit->merge(edit, place->item, &value, why);
     if (!err && value) err = value_check(merging->editor, place->key, value, &parsed_bytes, why);
-    if (!err && value) broker_json_print(value, text);
+    if (!err && value) rt_json_print(value, text);
     json_decref(value);
     if (err) return err;
     return size_admit(merging, place->key, text->size,
@@ -423,7 +423,7 @@ static void on_stamped(struct meta_record_op *op, rt_err err) {
 static void namespace_stamp(struct table_editor *self, json_t *record) {
     struct rt_buf text = {0};
     json_object_set_new(record, BROKER_NAMESPACE_ID, json_string(self->id));
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     const struct meta_record_arguments write = {META_RECORD_WRITE, rt_bytes_of(self->space_path),
                                                 rt_buf_bytes(&text), self->op.version,
                                                 .made_zxid = self->op.made_zxid};
@@ -437,7 +437,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     struct rt_why why = {{0}};
     json_t *record = NULL;
     if (!answer_take(self)) return;
-    if (!err && broker_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
+    if (!err && rt_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
     if (json_is_true(json_object_get(record, "deleted"))) err = RT_ENOTFOUND;
     if (!err) broker_namespace_id(op, record, self->id);
     if (err)

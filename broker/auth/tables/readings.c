@@ -6,9 +6,9 @@
 
 #include "broker/auth/hashes.h"
 #include "broker/auth/tables/follow_internal.h"
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 
 enum {
@@ -234,7 +234,7 @@ static void former_set(struct tables_follower *self, struct rt_bytes name, json_
 static json_t *former_parse(struct rt_bytes data) {
     struct rt_why why = {{0}};
     json_t *record = NULL;
-    if (broker_json_parse(data, &record, &why)) return json_null();
+    if (rt_json_parse(data, &record, &why)) return json_null();
     json_t *password = broker_password_of_verifiers(record);
     bool is_empty = !record || (json_is_object(record) && !json_object_size(record));
     json_decref(record);
@@ -276,7 +276,7 @@ static uint64_t end_ms_of(const struct reading *reading) {
     const struct broker_entry *entry;
     json_t *value = NULL;
     if (broker_table_find(ends, rt_buf_bytes(&reading->node->space), &entry) ||
-        broker_json_parse(entry->text, &value, NULL))
+        rt_json_parse(entry->text, &value, NULL))
         return 0;
     const json_int_t ms = json_integer_value(json_object_get(value, "ms"));
     json_decref(value);
@@ -373,7 +373,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     struct rt_why why = {{0}};
     json_t *record = NULL;
     if (reading_is_over(reading)) return;
-    if (!err && broker_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
+    if (!err && rt_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
     if (!err) broker_namespace_id(op, record, id);
     json_decref(record);
     if (err && err != RT_ENOTFOUND) return on_folder_listed(op, err);

@@ -8,9 +8,9 @@
 #ifndef GEMINGA_BROKER_CATALOG_AVRO_AVRO_H
 #define GEMINGA_BROKER_CATALOG_AVRO_AVRO_H
 
-#include "broker/json.h"
 #include "runtime/arena.h"
 #include "runtime/hash.h"
+#include "runtime/json/json.h"
 
 enum {
     BROKER_AVRO_SIZE_MAX = 1 << 20,

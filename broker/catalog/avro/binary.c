@@ -85,7 +85,7 @@ static json_t *bytes_decode(const struct decoder *d, const struct broker_avro_ty
         bytes.size <= DECIMAL_BYTES_MAX && scale >= 0 && scale <= DECIMAL_DIGITS_MAX)
         return decimal_decode(bytes, (size_t)scale);
     rt_base64_encode(bytes, false, &text);
-    json_t *value = broker_json_text(rt_buf_bytes(&text));
+    json_t *value = rt_json_text(rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return value;
 }

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "broker/catalog/avro/avro.h"
-#include "broker/json_size.h"
+#include "runtime/json/size.h"
 
 static const char *const kind_names[] = {
     [BROKER_AVRO_NULL] = "null",   [BROKER_AVRO_BOOLEAN] = "boolean",
@@ -191,7 +191,7 @@ static bool default_is_number(const json_t *default_value) {
         if (rt_bytes_equal(text_of(default_value), rt_bytes_of(words[i]))) return true;
     }
     bool is_number =
-        !broker_json_parse(text_of(default_value), &number, NULL) && json_is_number(number);
+        !rt_json_parse(text_of(default_value), &number, NULL) && json_is_number(number);
     json_decref(number);
     return is_number;
 }
@@ -317,9 +317,9 @@ rt_err broker_avro_parse(struct rt_bytes definition, struct broker_avro_schema *
     if (definition.size > BROKER_AVRO_SIZE_MAX)
         return rt_why_set(why, RT_EINVAL, "The schema is larger than %d bytes",
                           BROKER_AVRO_SIZE_MAX);
-    if (broker_json_is_too_large(definition))
+    if (rt_json_is_too_large(definition))
         return rt_why_set(why, RT_EINVAL, "The schema has more than %d JSON values",
-                          BROKER_JSON_VALUES_MAX);
+                          RT_JSON_VALUES_MAX);
     // Defaults of bytes may contain zero bytes.
     schema->json = json_loadb((const char *)definition.data, definition.size,
                               JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);

@@ -39,7 +39,7 @@ static json_t *value_of(const struct broker_config *config, const struct rt_opti
     struct rt_buf text = {0};
     if (option->type == RT_OPTION_TEXT) return json_string_nocheck(*(const char *const *)field);
     rt_config_get(option, config, &text);
-    json_t *value = broker_json_text(rt_buf_bytes(&text));
+    json_t *value = rt_json_text(rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return value;
 }
@@ -108,7 +108,7 @@ static void apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
     json_t *values = NULL, *value;
     const char *name;
     bool is_new = false;
-    if (broker_json_parse(record, &values, NULL) || !values) return;
+    if (rt_json_parse(record, &values, NULL) || !values) return;
     json_t *wanted = wanted_of(dynamic, values);
     json_object_foreach(wanted, name, value) is_new |= value_apply(dynamic->config, name, value);
     json_decref(wanted);

@@ -8,7 +8,7 @@
 
 #include "bookie/client/access.h"
 #include "broker/config/config.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 struct broker_dynamic {
     struct broker_config *config;

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/log.h"
 
 static void namespace_read(struct broker_namespace *namespace);
@@ -29,7 +29,7 @@ static void namespace_free(struct broker_namespace *namespace) {
 // needs.
 static rt_err record_parse(struct broker_namespace *namespace, struct rt_bytes data) {
     struct rt_why why = {{0}};
-    rt_err err = broker_json_parse(data, &namespace->fresh, &why);
+    rt_err err = rt_json_parse(data, &namespace->fresh, &why);
     if (!err && namespace->fresh && !json_is_object(namespace->fresh))
         err = rt_why_set(&why, RT_EINVAL, "not a JSON object");
     json_object_del(namespace->fresh, "auth_policies");
@@ -45,8 +45,8 @@ static bool is_of_other_clusters(const struct broker_namespace *namespace, const
     const struct broker_namespaces *namespaces = namespace->namespaces;
     const json_t *listed = json_object_get(record, "replication_clusters");
     if (!namespaces->are_shared || strcmp(namespace->name, "pulsar/system") == 0) return false;
-    return json_array_size(listed) > 0 && !broker_json_has_text(listed, namespaces->cluster) &&
-           !broker_json_has_text(json_object_get(record, "allowed_clusters"), namespaces->cluster);
+    return json_array_size(listed) > 0 && !rt_json_has_text(listed, namespaces->cluster) &&
+           !rt_json_has_text(json_object_get(record, "allowed_clusters"), namespaces->cluster);
 }
 
 static void settings_update(struct broker_namespace *namespace, const json_t *record) {
@@ -78,7 +78,7 @@ static void change_report(const struct broker_namespace *namespace) {
 static void settings_renew(struct broker_namespace *namespace) {
     json_t *record = NULL;
     // record_parse has accepted it.
-    RT_IGNORE(broker_json_parse(rt_buf_bytes(&namespace->record), &record, NULL));
+    RT_IGNORE(rt_json_parse(rt_buf_bytes(&namespace->record), &record, NULL));
     settings_update(namespace, record);
     json_decref(record);
     change_report(namespace);
@@ -151,7 +151,7 @@ static const char *isolation_keep(struct broker_namespaces *namespaces, struct r
 static const char *isolation_of(struct broker_namespaces *namespaces, struct rt_bytes local) {
     json_t *record = NULL;
     struct rt_buf text = {0};
-    RT_IGNORE(broker_json_parse(local, &record, NULL));
+    RT_IGNORE(rt_json_parse(local, &record, NULL));
     const json_t *group = json_object_get(record, "bookieAffinityGroup");
     json_t *primary = json_object_get(group, "bookkeeperAffinityGroupPrimary");
     const char *secondary =
@@ -162,7 +162,7 @@ static const char *isolation_of(struct broker_namespaces *namespaces, struct rt_
             "org.apache.pulsar.bookie.rackawareness.IsolatedBookieEnsemblePlacementPolicy",
             "properties", "isolationBookieGroups", primary, "secondaryIsolationBookieGroups",
             secondary ? secondary : "");
-        broker_json_print(config, &text);
+        rt_json_print(config, &text);
         json_decref(config);
     }
     const char *isolation = text.size ? isolation_keep(namespaces, rt_buf_bytes(&text)) : NULL;
@@ -215,7 +215,7 @@ static void records_take(struct broker_namespace *namespace, struct rt_bytes loc
         return reading_end(namespaces);
     }
     struct rt_buf kept = {0};
-    if (!err && fresh) broker_json_print(fresh, &kept);
+    if (!err && fresh) rt_json_print(fresh, &kept);
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
     const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);

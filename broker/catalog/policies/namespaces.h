@@ -7,7 +7,7 @@
 
 #include "bookie/client/access.h"
 #include "broker/catalog/policies/policies.h"
-#include "broker/sharing.h"
+#include "broker/records/namespace_sharing.h"
 #include "runtime/hash.h"
 
 // Why clients are refused if broker_namespace_is_elsewhere.

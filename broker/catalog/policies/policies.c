@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/catalog/policies/apply.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 
 enum { POST = BROKER_POLICY_POST, PUT = BROKER_POLICY_PUT, DELETE = BROKER_POLICY_DELETE };
 
@@ -303,7 +303,7 @@ void broker_topic_policies_path(const struct broker_name *topic, struct rt_buf *
     rt_buf_print(path, "/admin/topic-policies/local/%.*s/%.*s/%spersistent/",
                  (int)topic->tenant.size, (const char *)topic->tenant.data, (int)topic->space.size,
                  (const char *)topic->space.data, topic->is_persistent ? "" : "non-");
-    broker_name_encode(broker_partitions_local(topic), path);
+    broker_name_encode(broker_name_base_local(topic), path);
 }
 
 bool broker_subscription_policy_rate(const json_t *record, const char *subscription,

@@ -6,8 +6,8 @@
 #define GEMINGA_BROKER_CATALOG_POLICIES_POLICIES_H
 
 #include "broker/catalog/policies/values.h"
-#include "broker/names.h"
-#include "broker/settings.h"
+#include "broker/names/topic.h"
+#include "broker/types/topic_settings.h"
 
 enum { BROKER_POLICY_POST = 1, BROKER_POLICY_PUT = 2, BROKER_POLICY_DELETE = 4 };
 

@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_CATALOG_POLICIES_TOPIC_CLAIMS_H
 #define GEMINGA_BROKER_CATALOG_POLICIES_TOPIC_CLAIMS_H
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/loop.h"
 
 // Whether a new topic of this name needs a claim.

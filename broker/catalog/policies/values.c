@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "bookie/client/quorum.h"
-#include "broker/settings.h"
+#include "broker/types/topic_settings.h"
 
 // CHECKING VALUES
 

@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_CATALOG_POLICIES_VALUES_H
 #define GEMINGA_BROKER_CATALOG_POLICIES_VALUES_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 enum broker_value_kind {
     BROKER_VALUE_BOOL,

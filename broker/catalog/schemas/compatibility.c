@@ -4,7 +4,7 @@
 
 #include "broker/catalog/avro/avro.h"
 #include "broker/catalog/schemas/native.h"
-#include "broker/json_size.h"
+#include "runtime/json/size.h"
 
 bool broker_schema_is_avro(enum proto_pulsar_schema_type type) {
     return type == PROTO_PULSAR_SCHEMA_AVRO || type == PROTO_PULSAR_SCHEMA_JSON ||
@@ -23,8 +23,8 @@ static bool is_old_json(struct rt_bytes definition, struct rt_arena *arena, stru
                                         "null", "number", "object",  "string"};
     json_t *json = NULL;
     bool is = false;
-    if (definition.size > BROKER_AVRO_SIZE_MAX || broker_json_is_too_large(definition) ||
-        broker_json_parse(definition, &json, NULL))
+    if (definition.size > BROKER_AVRO_SIZE_MAX || rt_json_is_too_large(definition) ||
+        rt_json_parse(definition, &json, NULL))
         return false;
     const char *type = json_string_value(json_object_get(json, "type"));
     const char *given = json_string_value(json_object_get(json, "id"));

@@ -1,8 +1,8 @@
 // Erases the schemas of a topic: first the ledgers of all versions, then the locator. If it stops
 // half way, it can be repeated.
 #include "broker/catalog/schemas/schemas.h"
-#include "broker/half_names.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "meta/client/records_mount.h"
 
 static struct broker_schema_erasing *erasing_of(struct meta_record_op *record) {

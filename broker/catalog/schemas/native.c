@@ -1,8 +1,8 @@
 #include "broker/catalog/schemas/native.h"
 
-#include "broker/json.h"
-#include "broker/json_size.h"
 #include "proto/protobuf/protobuf.h"
+#include "runtime/json/json.h"
+#include "runtime/json/size.h"
 #include "runtime/text/base64.h"
 
 // Field numbers of descriptor.proto.
@@ -62,8 +62,8 @@ rt_err broker_schema_native_name(struct rt_bytes definition, struct rt_arena *ar
     json_t *json = NULL;
     struct rt_buf files = {0};
     struct rt_bytes file;
-    bool is_there = !broker_json_is_too_large(definition) &&
-                    !broker_json_parse(definition, &json, NULL) && json_is_object(json) &&
+    bool is_there = !rt_json_is_too_large(definition) && !rt_json_parse(definition, &json, NULL) &&
+                    json_is_object(json) &&
                     !rt_base64_decode(text_of(json, "fileDescriptorSet"), &files) &&
                     child_find(rt_buf_bytes(&files), SET_FILE,
                                text_of(json, "rootFileDescriptorName"), &file) &&

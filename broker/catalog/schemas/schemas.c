@@ -5,7 +5,7 @@
 
 #include "broker/catalog/schemas/compatibility.h"
 #include "broker/catalog/schemas/schemas_internal.h"
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "runtime/log.h"
 
 // NAMES

@@ -13,10 +13,10 @@
 #ifndef GEMINGA_BROKER_CATALOG_SCHEMAS_SCHEMAS_H
 #define GEMINGA_BROKER_CATALOG_SCHEMAS_SCHEMAS_H
 
-#include "broker/names.h"
-#include "broker/schema.h"
-#include "broker/settings.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/managed.h"
+#include "broker/types/schema.h"
+#include "broker/types/topic_settings.h"
 #include "proto/pulsar/pulsar.h"
 #include "proto/pulsar/schema_records.h"
 #include "runtime/digest/sha256.h"
@@ -40,7 +40,8 @@ struct broker_schema_rule broker_schema_rule_of(const struct broker_settings *se
                                                 const struct broker_name *topic);
 
 // Returns the id in the registry, which all partitions of a topic share: tenant/namespace/topic,
-// with the name of the topic encoded. A companion has the id of its target (broker/half_names.h).
+// with the name of the topic encoded. A companion has the id of its target
+// (broker/names/staging_topics.h).
 void broker_schema_id(const struct broker_name *topic, struct rt_buf *id);
 
 struct broker_schema_op;

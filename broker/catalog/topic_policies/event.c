@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 
 static const char global_prefix[] = "__G__";
 
 void topic_event_key(const struct broker_name *topic, bool is_global, struct rt_buf *key) {
-    struct rt_bytes local = broker_partitions_local(topic);
+    struct rt_bytes local = broker_name_base_local(topic);
     rt_buf_print(key, "%s%spersistent://%.*s/%.*s/%.*s", is_global ? global_prefix : "",
                  topic->is_persistent ? "" : "non-", (int)topic->tenant.size,
                  (const char *)topic->tenant.data, (int)topic->space.size,
@@ -44,7 +44,7 @@ static json_t *event_json(const struct broker_name *topic, const char *cluster, 
                   "TOPIC_POLICY", "topicPoliciesEvent", "domain",
                   topic->is_persistent ? "persistent" : "non-persistent", "tenant",
                   text_json(topic->tenant), "namespace", text_json(topic->space), "topic",
-                  text_json(broker_partitions_local(topic)), "policies", policies);
+                  text_json(broker_name_base_local(topic)), "policies", policies);
     if (!is_global) json_object_set_new(event, "replicateTo", json_pack("[s]", cluster));
     return event;
 }
@@ -63,7 +63,7 @@ static void more_collect(const struct broker_avro_schema *schema, struct rt_byte
             if (!json_object_get(policies_of(event), name)) json_object_set(left, name, member);
         }
     }
-    if (json_object_size(left)) broker_json_print(left, more);
+    if (json_object_size(left)) rt_json_print(left, more);
     json_decref(left);
     json_decref(event);
 }
@@ -130,7 +130,7 @@ rt_err topic_event_decode(const struct broker_avro_schema *schema, struct rt_byt
             json_object_del(event->policies, collections[i]);
     }
     if (!event->policies && event->action != TOPIC_EVENT_IGNORE) event->action = TOPIC_EVENT_REMOVE;
-    if (more.size && !broker_json_parse(more, &rest, NULL))
+    if (more.size && !rt_json_parse(more, &rest, NULL))
         json_object_update_missing(event->policies, rest);
     json_decref(rest);
     json_decref(root);

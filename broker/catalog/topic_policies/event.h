@@ -15,7 +15,7 @@
 
 #include "broker/catalog/avro/avro.h"
 #include "broker/forms/version.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 #define TOPIC_EVENTS "__change_events"
 

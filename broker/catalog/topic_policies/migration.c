@@ -15,7 +15,7 @@ static const char lock[] = "/admin/topic-policies/moving", domain[] = "/persiste
 
 bool topic_policies_were_moved(struct rt_bytes record, int32_t version) {
     json_t *policies = NULL;
-    if (broker_json_parse(record, &policies, NULL)) return false;
+    if (rt_json_parse(record, &policies, NULL)) return false;
     const json_t *moved = json_object_get(policies, mark);
     bool is_moved = json_is_integer(moved) && json_integer_value(moved) == version;
     json_decref(policies);
@@ -190,7 +190,7 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
         rt_container_of(change, struct topic_policies_migration, change);
     struct rt_buf text = {0};
     topic_policies_mark_moved(self->record, self->version);
-    broker_json_print(self->record, &text);
+    rt_json_print(self->record, &text);
     self->is_changing = false;
     if (err)
         namespace_fail(self, change->why.text);
@@ -224,7 +224,7 @@ static void move(struct topic_policies_migration *self) {
     struct rt_buf full = {0};
     struct broker_name topic;
     json_t *record = NULL;
-    rt_err err = broker_json_parse(self->op.data, &record, NULL);
+    rt_err err = rt_json_parse(self->op.data, &record, NULL);
     bool has_any = json_object_size(record) || self->record;
     if (err || !has_any || !topic_of(place, &full, &topic)) {
         // Loading the topic reports damaged records.
@@ -278,9 +278,9 @@ static bool names_add(json_t *record) {
 static void note_and_move(struct topic_policies_migration *self) {
     json_t *record = NULL;
     struct rt_buf text = {0};
-    bool is_valid = !broker_json_parse(self->op.data, &record, NULL) && json_is_object(record);
+    bool is_valid = !rt_json_parse(self->op.data, &record, NULL) && json_is_object(record);
     if (is_valid && names_add(record)) {
-        broker_json_print(record, &text);
+        rt_json_print(record, &text);
         meta_record_write(self->records, &self->op, rt_bytes_of(place_of(self)->path),
                           rt_buf_bytes(&text), self->op.version, on_noted);
     } else {

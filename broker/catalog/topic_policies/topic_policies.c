@@ -24,12 +24,12 @@ static void ask_answer(const struct policy_space *space, struct topic_policies_a
     const json_t *local = item ? item->policies[0] : NULL;
     const json_t *global = item ? item->policies[1] : NULL;
     if (ask->scope == TOPIC_POLICIES_LOCAL) {
-        if (local) broker_json_print(local, &ask->record);
+        if (local) rt_json_print(local, &ask->record);
     } else if (ask->scope == TOPIC_POLICIES_GLOBAL) {
-        if (global) broker_json_print(global, &ask->record);
+        if (global) rt_json_print(global, &ask->record);
     } else if (item) {
         json_t *merged = topic_policies_merge(local, global);
-        if (json_object_size(merged)) broker_json_print(merged, &ask->record);
+        if (json_object_size(merged)) rt_json_print(merged, &ask->record);
         json_decref(merged);
     }
     ask_end(ask, RT_OK);

@@ -8,9 +8,9 @@
 #define GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_TOPIC_POLICIES_H
 
 #include "broker/catalog/schemas/schemas.h"
-#include "broker/json.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "client/client.h"
+#include "runtime/json/json.h"
 
 struct topic_policies;
 

@@ -110,7 +110,7 @@ void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *re
 // An invalid record has no addresses.
 static void answer_other(struct owned *owned, struct rt_bytes found, int64_t made_zxid) {
     json_t *record = NULL;
-    RT_IGNORE(broker_json_parse(found, &record, NULL));
+    RT_IGNORE(rt_json_parse(found, &record, NULL));
     rt_list_each (node, &owned->waiting)
         rt_container_of(node, struct broker_ask, link)->epoch = made_zxid;
     owned_answer(owned, BROKER_OWNER_OTHER, record, false);
@@ -229,7 +229,7 @@ static bool is_ours(const struct broker_owners *owners, const struct meta_record
                     struct rt_arena *arena) {
     struct broker_urls urls;
     json_t *record = NULL;
-    bool is_ours = !broker_json_parse(read->data, &record, NULL) &&
+    bool is_ours = !rt_json_parse(read->data, &record, NULL) &&
                    broker_urls_read(record, "", arena, &urls) &&
                    broker_registration_has_left(&owners->registration, &urls, read->made_ms);
     json_decref(record);

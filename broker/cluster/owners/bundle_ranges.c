@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/log.h"
 
 static void policies_read(struct broker_bundle_ranges_space *space);
@@ -107,7 +107,7 @@ static void local_make(struct broker_bundle_ranges_space *space) {
     bundles_set(space, space->standard);
     json_t *value = json_pack("{s:O, s:n, s:n, s:b}", "bundles", space->bundles,
                               "bookieAffinityGroup", "namespaceAntiAffinityGroup", "migrated", 0);
-    broker_json_print(value, &record);
+    rt_json_print(value, &record);
     json_decref(value);
     meta_record_create(space->bounds->access->records, &space->op,
                        path_of(space, "/admin/local-policies"), rt_buf_bytes(&record),
@@ -123,7 +123,7 @@ static void on_local(struct meta_record_op *op, rt_err err) {
     space->has_made = false;
     if (err == RT_ENOTFOUND && !space->bounds->closed) return local_make(space);
     if (err) return settle(space, err);
-    RT_IGNORE(broker_json_parse(op->data, &record, NULL));  // an invalid record counts as empty
+    RT_IGNORE(rt_json_parse(op->data, &record, NULL));  // an invalid record counts as empty
     const json_t *own = json_object_get(record, "bundles");
     const char *group = json_string_value(json_object_get(record, "namespaceAntiAffinityGroup"));
     bundles_set(space, json_is_object(own) ? own : space->standard);
@@ -166,7 +166,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     if (err == RT_ENOTFOUND && space->made_zxid && !space->bounds->closed)
         return local_withdraw(space);
     if (err) return settle(space, err);
-    RT_IGNORE(broker_json_parse(op->data, &record, NULL));
+    RT_IGNORE(rt_json_parse(op->data, &record, NULL));
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     json_decref(space->standard);
     space->standard = json_incref(json_object_get(record, "bundles"));

@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_CLUSTER_OWNERS_BUNDLES_H
 #define GEMINGA_BROKER_CLUSTER_OWNERS_BUNDLES_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 struct broker_range {
     uint32_t low, high;  // `high` is excluded, except when it is 0xffffffff

@@ -22,7 +22,7 @@
 #include "broker/cluster/owners/bundle_ranges.h"
 #include "broker/cluster/owners/peers.h"
 #include "broker/cluster/unit_table/units.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 struct broker_owners;
 
@@ -128,7 +128,7 @@ struct broker_ask {
     // The owner has just given the bundle up, which this broker's metadata server may not know yet.
     bool needs_sync;
     bool only_finds_bundle;  // `range` is the only result
-    bool is_of_leader;       // the topic is one that the leader serves (broker/names.h)
+    bool is_of_leader;       // the topic is one that the leader serves (broker/names/topic.h)
     const char *listener;    // name of the advertised listener; NULL: none
     // The protocol whose addresses are wanted as the client addresses of `urls`; NULL: Pulsar's.
     // The question ends with RT_EAGAIN while the other broker's registration is not known.

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
-#include "broker/machine_names.h"
+#include "broker/names/state_topics.h"
 #include "runtime/log.h"
 
 #define BROKERS "/loadbalance/brokers"
@@ -52,7 +52,7 @@ static void peer_take(struct broker_peer *peer, struct rt_bytes record, int64_t 
     json_int_t former_start = start_of(peer);
     json_decref(peer->record);
     peer->record = NULL;
-    if (broker_json_parse(record, &peer->record, NULL) || !json_is_object(peer->record)) return;
+    if (rt_json_parse(record, &peer->record, NULL) || !json_is_object(peer->record)) return;
     (void)broker_urls_read(peer->record, "", &peer->arena, &urls);
     peer->is_former =
         !is_self(peers, peer) && broker_registration_has_left(registration, &urls, made_ms);
@@ -201,7 +201,7 @@ static void seat_changed(struct broker_claim *claim) {
 static bool is_former_lead(const struct broker_claim *claim, const struct meta_record_op *read) {
     const struct broker_peers *peers = rt_container_of(claim, struct broker_peers, lead);
     json_t *value = NULL;
-    if (broker_json_parse(read->data, &value, NULL)) return false;
+    if (rt_json_parse(read->data, &value, NULL)) return false;
     const char *id = id_of(value, "brokerId");
     const struct broker_peer *peer = peer_find(peers, rt_bytes_of(id));
     bool is_former = strcmp(id, peers->registration->id) == 0 || (peer && peer->is_former) ||
@@ -215,7 +215,7 @@ static void lead_changed(struct broker_claim *claim) {
     struct broker_peers *peers = rt_container_of(claim, struct broker_peers, lead);
     json_t *value = NULL;
     const char *id = claim->state == BROKER_CLAIM_HELD ? peers->registration->id : "";
-    if (claim->state == BROKER_CLAIM_TAKEN && !broker_json_parse(claim->found, &value, NULL))
+    if (claim->state == BROKER_CLAIM_TAKEN && !rt_json_parse(claim->found, &value, NULL))
         id = id_of(value, "brokerId");
     if (id[0] && (!peers->leader || strcmp(peers->leader, id) != 0))
         rt_log_info("broker", "the brokers have a leader id=%s", id);
@@ -237,7 +237,7 @@ static void lead_make(struct broker_peers *peers) {
     const struct broker_urls *urls = &peers->registration->urls;
     json_t *value = json_pack("{s:s, s:s}", "brokerId", peers->registration->id, "serviceUrl",
                               urls->web[0] ? urls->web : urls->web_tls);
-    broker_json_print(value, &record);
+    rt_json_print(value, &record);
     json_decref(value);
     broker_claim_make(&peers->lead, rt_buf_bytes(&record));
     rt_buf_fini(&record);

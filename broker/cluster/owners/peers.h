@@ -87,7 +87,7 @@ bool broker_peer_is_self(const struct broker_peer *peer);
 bool broker_peer_takes_bundles(const struct broker_peer *peer);
 // Whether it names a release of Geminga before 0.MINOR, or one of Apache Pulsar.
 bool broker_peer_is_older(const struct broker_peer *peer, long minor);
-// Whether it has the listener for the topics of broker/machine_names.h. NULL: no.
+// Whether it has the listener for the topics of broker/names/state_topics.h. NULL: no.
 bool broker_peer_runs_own_logs(const struct broker_peer *peer);
 // Remembers the broker that the next lookup of a bundle without an owner has to choose. Only the
 // leader is asked.

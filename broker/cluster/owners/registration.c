@@ -50,7 +50,7 @@ static json_t *protocols_json(const struct broker_address *protocols) {
 }
 
 static void record_print(json_t *value, struct rt_buf *record) {
-    broker_json_print(value, record);
+    rt_json_print(value, record);
     json_decref(value);
 }
 

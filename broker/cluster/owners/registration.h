@@ -6,8 +6,8 @@
 
 #include "broker/cluster/placement/cluster.h"
 #include "broker/config/listeners.h"
-#include "broker/json.h"
 #include "runtime/arena.h"
+#include "runtime/json/json.h"
 
 struct broker_urls {  // "": none
     const char *service, *service_tls, *web, *web_tls;

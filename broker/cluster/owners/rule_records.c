@@ -29,7 +29,7 @@ static void end(struct broker_rule_records *records, rt_err err) {
 }
 
 static void record_parse(const struct meta_record_op *op, const char *what, json_t **record) {
-    if (op->data.size && broker_json_parse(op->data, record, NULL))
+    if (op->data.size && rt_json_parse(op->data, record, NULL))
         rt_log_warn("broker", "a record cannot be read, and has no effect record=%s", what);
 }
 

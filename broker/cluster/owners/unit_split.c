@@ -160,7 +160,7 @@ static bool bundles_split(const struct unit_split *split) {
 static void bounds_write(struct unit_split *split, json_t *record) {
     struct rt_buf text = {0};
     json_object_set(record, "bundles", split->bundles);
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     split->is_busy = true;
     const char *path = rt_arena_print(&split->arena, "/admin/local-policies/%.*s",
                                       (int)split->space.size, (const char *)split->space.data);
@@ -175,7 +175,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     json_t *record = NULL;
     if (op_ended(split)) return;
     if (err == RT_ENOTFOUND) return conclude(split, NULL);
-    if (err || broker_json_parse(op->data, &record, NULL)) return try_later(split);
+    if (err || rt_json_parse(op->data, &record, NULL)) return try_later(split);
     const struct broker_bundle_ranges_space *space =
         broker_bundle_ranges_known(bounds, split->space);
     const json_t *own = json_object_get(record, "bundles");

@@ -17,7 +17,7 @@ void broker_load_averages_print(const struct broker_load_bundle *bundle, struct 
         json_pack("{s:o, s:o, s:I}", "shortTermData", mean_json(&bundle->recent, BROKER_LOAD_SHORT),
                   "longTermData", mean_json(&bundle->usual, BROKER_LOAD_LONG), "topics",
                   (json_int_t)bundle->stats.topics);
-    broker_json_print(record, out);
+    rt_json_print(record, out);
     json_decref(record);
 }
 
@@ -64,6 +64,6 @@ void broker_load_averages_sum(const struct broker_load_cluster *cluster,
         "shortTermMsgRateOut", recent.messages_out, "longTermMsgThroughputIn", usual.bytes_in,
         "longTermMsgThroughputOut", usual.bytes_out, "longTermMsgRateIn", usual.messages_in,
         "longTermMsgRateOut", usual.messages_out);
-    broker_json_print(record, out);
+    rt_json_print(record, out);
     json_decref(record);
 }

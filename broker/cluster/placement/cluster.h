@@ -8,8 +8,8 @@
 #define GEMINGA_BROKER_CLUSTER_PLACEMENT_CLUSTER_H
 
 #include "broker/cluster/placement/settings.h"
-#include "broker/json.h"
 #include "runtime/hash.h"
+#include "runtime/json/json.h"
 #include "runtime/list.h"
 
 struct broker_load_traffic {  // per second

@@ -9,8 +9,8 @@
 #ifndef GEMINGA_BROKER_CLUSTER_PLACEMENT_ISOLATION_H
 #define GEMINGA_BROKER_CLUSTER_PLACEMENT_ISOLATION_H
 
-#include "broker/json.h"
 #include "runtime/bytes.h"
+#include "runtime/json/json.h"
 
 struct broker_isolation;
 struct broker_isolation_policy;

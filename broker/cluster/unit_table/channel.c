@@ -2,7 +2,7 @@
 
 #include "broker/cluster/unit_table/topic_reader.h"
 #include "broker/cluster/unit_table/topic_writer.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 struct broker_unit_channel {
     struct broker_unit_log log;

@@ -5,7 +5,7 @@
 #include "broker/cluster/placement/weights.h"
 #include "broker/cluster/unit_table/topic_reader.h"
 #include "broker/cluster/unit_table/topic_writer.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/machine.h"
 
 // CONVERSIONS
@@ -90,7 +90,7 @@ static void on_taken(struct topic_reader_owner *owner, const char *key, struct r
     struct feed *feed = rt_container_of(owner, struct feed, owner);
     struct broker_unit_loads *loads = feed->loads;
     json_t *message = NULL;
-    if (value.size && broker_json_parse(value, &message, NULL)) return;
+    if (value.size && rt_json_parse(value, &message, NULL)) return;
     if (!message) {
         json_object_del(feed->last, key);
         return;
@@ -122,7 +122,7 @@ struct broker_unit_loads *broker_unit_loads_open(struct rt_loop *loop, struct cl
 
 static void message_write(struct feed *feed, const char *id, json_t *message) {
     struct rt_buf text = {0};
-    broker_json_print(message, &text);
+    rt_json_print(message, &text);
     topic_writer_send(feed->writer, id, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(message);
@@ -132,7 +132,7 @@ void broker_unit_loads_write(struct broker_unit_loads *loads, const char *id,
                              struct rt_bytes report, const struct broker_load_settings *settings) {
     const struct rt_machine *machine = rt_loop_machine(loads->loop);
     json_t *parsed = NULL;
-    if (broker_json_parse(report, &parsed, NULL)) return;
+    if (rt_json_parse(report, &parsed, NULL)) return;
     struct broker_load_usage usage[BROKER_LOAD_RESOURCES];
     double history = loads->is_smoothed ? settings->history : 0;
     broker_load_usage_read(parsed, usage);

@@ -8,8 +8,8 @@
 #define GEMINGA_BROKER_CLUSTER_UNIT_TABLE_LOADS_H
 
 #include "broker/cluster/placement/cluster.h"
-#include "broker/json.h"
 #include "client/client.h"
+#include "runtime/json/json.h"
 #include "runtime/loop.h"
 
 // CONVERSIONS. Pure; new references.

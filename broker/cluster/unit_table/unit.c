@@ -35,7 +35,7 @@ void broker_unit_print(const struct broker_unit *unit, struct rt_buf *text) {
                   "dstBroker", unit->to, "sourceBroker", unit->from, "splitServiceUnitToDestBroker",
                   unit->parts, "force", unit->is_forced, "timestamp", (json_int_t)unit->at_ms,
                   "versionId", (json_int_t)unit->version);
-    broker_json_print(record, text);
+    rt_json_print(record, text);
     json_decref(record);
 }
 

@@ -9,7 +9,7 @@
 #ifndef GEMINGA_BROKER_CLUSTER_UNIT_TABLE_UNIT_H
 #define GEMINGA_BROKER_CLUSTER_UNIT_TABLE_UNIT_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 enum broker_unit_state {
     BROKER_UNIT_INIT,  // there is no row

@@ -78,7 +78,7 @@ bool broker_unit_rows_take(struct broker_unit_row **rows, const char *name, stru
         if (present) row_free(rows, present);
         return present != NULL;
     }
-    rt_err err = broker_json_parse(value, &record, NULL);
+    rt_err err = rt_json_parse(value, &record, NULL);
     if (!err) err = broker_unit_read(record, &unit);
     if (err) rt_log_warn("broker", "a damaged row of the load manager is ignored name=%s", name);
     if (!err && broker_unit_follows(present ? &present->unit : NULL, &unit)) {

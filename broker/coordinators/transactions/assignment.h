@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_COORDINATORS_TRANSACTIONS_ASSIGNMENT_H
 #define GEMINGA_BROKER_COORDINATORS_TRANSACTIONS_ASSIGNMENT_H
 
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 
 // The record that says how many coordinators there are, and that of a new cluster.
 #define TXN_ASSIGNMENT_PATH \

@@ -12,7 +12,7 @@
 #include "broker/coordinators/transactions/log.h"
 #include "broker/coordinators/transactions/participants.h"
 #include "broker/coordinators/transactions/roles.h"
-#include "broker/recovery.h"
+#include "broker/records/recovery.h"
 #include "proto/pulsar/pulsar_enums.h"
 
 enum txn_request_kind {

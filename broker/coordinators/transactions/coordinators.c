@@ -4,9 +4,9 @@
 
 #include "broker/coordinators/transactions/assignment.h"
 #include "broker/coordinators/transactions/remote.h"
-#include "broker/partitions.h"
 #include "broker/parts/recovery/recovery.h"
 #include "broker/parts/transactions/inquiry.h"
+#include "broker/records/partitions.h"
 #include "broker/topic/entry.h"
 #include "runtime/log.h"
 

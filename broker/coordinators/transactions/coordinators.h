@@ -18,7 +18,7 @@ struct txn_coordinators;
 struct txn_coordinators_options {
     struct broker_topics *topics;
     const struct broker_config *config;  // borrowed, as `topics`
-    unsigned shard, shard_count;         // broker/shards.h
+    unsigned shard, shard_count;         // broker/types/topic_loop.h
 };
 
 // A coordinator and its place on this loop.

@@ -4,13 +4,13 @@
 
 #include "broker/auth/own_login.h"
 #include "broker/auth/owners.h"
-#include "broker/kafka_names.h"
-#include "broker/mirror_names.h"
-#include "broker/partitions.h"
 #include "broker/http/call/call_limits.h"
 #include "broker/http/call/forward.h"
 #include "broker/http/call/http_server.h"
 #include "broker/http/call/known_rules.h"
+#include "broker/names/kafka.h"
+#include "broker/names/mirrors.h"
+#include "broker/records/partitions.h"
 #include "broker/service/identity/logins.h"
 #include "runtime/http/http_inner.h"
 #include "runtime/http/http_origin.h"
@@ -154,7 +154,7 @@ static bool may_monitor(const struct admin_call *call) {
 static bool names_hidden_group(const struct admin_call *call, struct rt_bytes topic) {
     struct broker_name name;
     if (broker_name_parse(topic, &name)) return false;
-    struct rt_bytes group = broker_partitions_local(&name);
+    struct rt_bytes group = broker_name_base_local(&name);
     if (!rt_bytes_strip(&group, BROKER_GROUP_RETRIES_PREFIX) &&
         !rt_bytes_strip(&group, BROKER_GROUP_LETTERS_PREFIX))
         return false;

@@ -10,7 +10,8 @@
 #include "broker/http/call/http_server.h"
 #include "broker/http/call/peer_urls.h"
 #include "broker/service/identity/role_account.h"
-#include "broker/shards.h"
+#include "broker/types/admin_reply.h"
+#include "broker/types/topic_loop.h"
 
 // READING THE REQUEST
 
@@ -46,7 +47,7 @@ bool admin_is_number(struct admin_call *call, const char *name) {
 
 bool admin_body(struct admin_call *call) {
     struct rt_why why = {{0}};
-    if (!broker_json_parse(rt_http_body(call->http), &call->body, &why)) return true;
+    if (!rt_json_parse(rt_http_body(call->http), &call->body, &why)) return true;
     admin_refuse(call, 400, "%s", why.text);
     return false;
 }
@@ -365,7 +366,7 @@ struct rt_http_request *admin_take_request(struct admin_call *call) {
 
 void admin_reply_json(struct admin_call *call, json_t *value) {
     struct rt_buf text = {0};
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     json_decref(value);
     admin_reply(call, 200, "application/json", rt_buf_bytes(&text));
     rt_buf_fini(&text);

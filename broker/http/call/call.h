@@ -193,9 +193,9 @@ rt_err admin_space_err(struct admin_call *call, rt_err err);
 // and the call was refused with 500.
 json_t *admin_record(struct admin_call *call);
 
-// OTHER LOOPS. Topics live on several loops (broker/shards.h). A call begins and ends on the first
-// loop, and only there it may use the functions above. In between it can visit other loops.
-// call->site is that of the current loop; objects of other loops must not be touched.
+// OTHER LOOPS. Topics live on several loops (broker/types/topic_loop.h). A call begins and ends on
+// the first loop, and only there it may use the functions above. In between it can visit other
+// loops. call->site is that of the current loop; objects of other loops must not be touched.
 // Continues with `arrived` on the loop `shard`. If the call is already there, `arrived` runs at
 // once.
 void admin_visit(struct admin_call *call, unsigned shard, admin_handler *arrived);

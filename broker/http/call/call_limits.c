@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "broker/http/call/http_server.h"
-#include "broker/json_size.h"
 #include "broker/service/identity/role_account.h"
+#include "runtime/json/size.h"
 
 // The HTTP server has 1,024 connections.
 enum { ROLE_CALLS_MAX = 256, CALLS_MAX = 896 };
@@ -33,8 +33,8 @@ bool admin_call_is_within_limits(struct admin_call *call) {
         admin_refuse(call, 429, "Too many requests are under way; retry later");
     else if (!has_memory)
         admin_refuse(call, 503, "The broker has no memory for answers now; retry later");
-    else if (broker_json_is_too_large(rt_http_body(call->http)))
-        admin_refuse(call, 413, "The body has more than %d JSON values", BROKER_JSON_VALUES_MAX);
+    else if (rt_json_is_too_large(rt_http_body(call->http)))
+        admin_refuse(call, 413, "The body has more than %d JSON values", RT_JSON_VALUES_MAX);
     else
         return true;
     return false;

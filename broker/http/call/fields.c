@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 #include "runtime/text/time_text.h"
 
 void field_int(json_t *object, const char *key, uint64_t value) {
@@ -18,7 +18,7 @@ void field_bool(json_t *object, const char *key, bool value) {
     json_object_set_new(object, key, json_boolean(value));
 }
 
-// Other brokers and the commands read answers with broker_json_parse, which refuses a NUL. So that
+// Other brokers and the commands read answers with rt_json_parse, which refuses a NUL. So that
 // becomes a question mark, too.
 void field_text(json_t *object, const char *key, struct rt_bytes value) {
     struct rt_buf plain = {0};
@@ -26,7 +26,7 @@ void field_text(json_t *object, const char *key, struct rt_bytes value) {
     for (size_t i = 0; i < plain.size; i++) {
         if (!plain.data[i]) plain.data[i] = '?';
     }
-    json_object_set_new(object, key, broker_json_text(plain.size ? rt_buf_bytes(&plain) : value));
+    json_object_set_new(object, key, rt_json_text(plain.size ? rt_buf_bytes(&plain) : value));
     rt_buf_fini(&plain);
 }
 

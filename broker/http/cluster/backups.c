@@ -21,10 +21,9 @@ static void on_status(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *status = err ? json_object() : admin_record(call);
     if (!status) return;
-    if (!broker_json_parse(backup_call_of(call)->running, &running, NULL) && running)
+    if (!rt_json_parse(backup_call_of(call)->running, &running, NULL) && running)
         json_object_set_new(status, "running", running);
-    json_object_set_new(status, "url",
-                        broker_json_text(rt_bytes_of(call->site->config->backup.url)));
+    json_object_set_new(status, "url", rt_json_text(rt_bytes_of(call->site->config->backup.url)));
     admin_reply_json(call, status);
 }
 

@@ -197,8 +197,7 @@ static void post_value(struct admin_call *call) {
     const char *name = admin_param(call, "name");
     if (is_of_stores(name))
         return admin_stores_change(
-            call, json_pack("{s:o}", name, broker_json_text(admin_param_text(call, "value"))),
-            false);
+            call, json_pack("{s:o}", name, rt_json_text(admin_param_text(call, "value"))), false);
     if (is_other_manager(call))
         return admin_refuse(call, 412,
                             "The load manager cannot be changed while brokers run: a bundle could "

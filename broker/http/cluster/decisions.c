@@ -3,7 +3,7 @@
 
 #include "broker/http/call/fields.h"
 #include "broker/http/cluster/listener_call.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 
 struct decision_call {
     union {

@@ -9,7 +9,7 @@
 
 #include "broker/http/topics/topic_call.h"
 #include "broker/service/reach/reach.h"
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 #include "proto/pulsar/pulsar.h"
 
 enum { TIMEOUT_MS = 10000, RETRY_MS = 50 };

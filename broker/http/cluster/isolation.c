@@ -142,7 +142,7 @@ static bool has_same_texts(const json_t *a, const json_t *b) {
     const json_t *item;
     if (json_array_size(a) != json_array_size(b)) return false;
     json_array_foreach(a, i, item) {
-        if (!broker_json_has_text(b, json_string_value(item))) return false;
+        if (!rt_json_has_text(b, json_string_value(item))) return false;
     }
     return true;
 }
@@ -153,7 +153,7 @@ static void patterns_add(struct isolation_call *self, const json_t *from, const 
     const json_t *item;
     json_array_foreach(from, i, item) {
         const char *text = json_string_value(item);
-        if (text && (takes_common || !broker_json_has_text(other, text)))
+        if (text && (takes_common || !rt_json_has_text(other, text)))
             self->patterns[self->pattern_count++] =
                 rt_arena_text(self->call.arena, rt_bytes_of(text));
     }

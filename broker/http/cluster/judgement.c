@@ -64,7 +64,7 @@ static void on_judged(struct admin_survey *survey, json_t *report) {
     struct health_call *self = rt_container_of(survey, struct health_call, survey);
     struct rt_buf text = {0};
     survey->done = NULL;
-    if (report) broker_json_print(report, &text);
+    if (report) rt_json_print(report, &text);
     json_decref(report);
     while (self) {
         struct admin_call *call = &self->call;

@@ -138,8 +138,7 @@ static void on_surveyed(struct broker_metadata_survey *survey, json_t *servers,
     (void)damage;
     json_array_foreach(servers, i, server) {
         json_object_set(json_object_get(self->answer, "metadataServers"),
-                        broker_json_text_of(server, "server"),
-                        json_object_get(server, "isRunning"));
+                        rt_json_text_of(server, "server"), json_object_get(server, "isRunning"));
     }
     json_decref(servers);
     part_end(self);

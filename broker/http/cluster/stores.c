@@ -119,9 +119,9 @@ static void broker_next(struct stores_call *self);
 static void on_answer(struct admin_call *call, const char *refusal, struct rt_bytes answer) {
     struct stores_call *self = stores_call_of(call);
     json_t *verdict = NULL;
-    if (refusal || broker_json_parse(answer, &verdict, NULL)) verdict = NULL;
+    if (refusal || rt_json_parse(answer, &verdict, NULL)) verdict = NULL;
     const json_t *print = json_object_get(verdict, "print");
-    const char *problem = broker_json_text_of(verdict, "problem");
+    const char *problem = rt_json_text_of(verdict, "problem");
     if (!json_is_integer(print))
         problem = rt_arena_print(call->arena,
                                  "it cannot be asked. It must run, and be no older than this "
@@ -148,7 +148,7 @@ static void broker_ask(struct stores_call *self, const struct broker_peer *peer)
     json_t *question =
         json_pack("{s:O, s:i, s:I}", "values", state_of(call, "after"), "kinds",
                   (int)self->trial.kinds, "witness", (json_int_t)self->trial.witness);
-    broker_json_print(question, &text);
+    rt_json_print(question, &text);
     json_decref(question);
     const struct rt_bytes body = rt_arena_copy(call->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
@@ -208,7 +208,7 @@ static void on_record(struct admin_call *call, rt_err err) {
     json_t *url = json_object_get(before, "geminga.backupUrl");
     json_object_set_new(call->result, "formerUrl",
                         url ? json_incref(url)
-                            : broker_json_text(rt_bytes_of(call->site->files->backup.url)));
+                            : rt_json_text(rt_bytes_of(call->site->files->backup.url)));
     trial->values = after;
     if (backup_service_has_used(call->site->backups, url_after(call)))
         trial->used = BROKER_BACKUP_PLACE;
@@ -262,7 +262,7 @@ static void on_tried(struct store_trial *trial, rt_err err) {
     const char *problem = !err ? "" : trial->why.text[0] ? trial->why.text : rt_err_text(err);
     admin_reply_json(&rt_container_of(trial, struct stores_call, trial)->call,
                      json_pack("{s:I, s:o}", "print", (json_int_t)trial->print, "problem",
-                               broker_json_text(rt_bytes_of(problem))));
+                               rt_json_text(rt_bytes_of(problem))));
 }
 
 void admin_stores_try(struct admin_call *call) {

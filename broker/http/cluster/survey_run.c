@@ -35,7 +35,7 @@ static void part_end(struct admin_survey *self) {
 static void answer_take(struct admin_survey_request *request, int status, struct rt_bytes body) {
     request->is_open = false;
     request->question->status = status;
-    if (status == 200 && broker_json_parse(body, &request->question->answer, NULL))
+    if (status == 200 && rt_json_parse(body, &request->question->answer, NULL))
         request->question->answer = NULL;
     part_end(request->survey);
 }
@@ -52,8 +52,8 @@ static void on_peer_answer(struct broker_peer_request *peer) {
 static bool peer_ask(struct admin_survey *self, struct admin_survey_request *request) {
     const struct broker_peer_client *client = admin_peers(self->admin);
     const json_t *record = request->question->record;
-    const struct broker_urls urls = {.web = broker_json_text_of(record, "webServiceUrl"),
-                                     .web_tls = broker_json_text_of(record, "webServiceUrlTls")};
+    const struct broker_urls urls = {.web = rt_json_text_of(record, "webServiceUrl"),
+                                     .web_tls = rt_json_text_of(record, "webServiceUrlTls")};
     request->peer = (struct broker_peer_request){
         .done = on_peer_answer,
         .method = "GET",

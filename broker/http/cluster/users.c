@@ -23,7 +23,7 @@ enum {
 static json_t *value_of(const struct broker_entry *entry) {
     struct rt_why why = {{0}};
     json_t *value = NULL;
-    return broker_json_parse(entry->text, &value, &why) ? NULL : value;
+    return rt_json_parse(entry->text, &value, &why) ? NULL : value;
 }
 
 static json_t *user_show(struct admin_call *call, const struct broker_entry *entry) {
@@ -31,21 +31,21 @@ static json_t *user_show(struct admin_call *call, const struct broker_entry *ent
     json_t *tags = json_array();
     for (size_t i = 0; i < user->tag_count; i++)
         json_array_append_new(tags, json_string(user->tags[i]));
-    json_t *shown = json_pack("{so sb so sb}", "name", broker_json_text(entry->key), "superuser",
+    json_t *shown = json_pack("{so sb so sb}", "name", rt_json_text(entry->key), "superuser",
                               user->is_superuser, "tags", tags, "hasPassword", !!user->password_id);
     if (!user->password_id || !admin_query_is_true(call, "hashes", false) ||
         !admin_is_superuser(call))
         return shown;
     json_t *value = value_of(entry);
     json_object_set_new(shown, "hash",
-                        broker_json_text(broker_password_hash(json_object_get(value, "password"))));
+                        rt_json_text(broker_password_hash(json_object_get(value, "password"))));
     json_decref(value);
     return shown;
 }
 
 static json_t *rules_show(struct admin_call *call, const struct broker_entry *entry) {
-    json_t *shown = json_pack("{so s[] s[] s[]}", "principal", broker_json_text(entry->key),
-                              "kafka", "rabbitmq", "mosquitto");
+    json_t *shown = json_pack("{so s[] s[] s[]}", "principal", rt_json_text(entry->key), "kafka",
+                              "rabbitmq", "mosquitto");
     (void)call;
     json_object_update_new(shown, value_of(entry));
     return shown;
@@ -80,7 +80,7 @@ static void page_reply(struct admin_call *call, enum broker_table_kind kind, con
         last = entry;
         err = only ? RT_ENOTFOUND : broker_table_next(table, last->key, &entry);
     }
-    if (!err && last) json_object_set_new(page, "next", broker_json_text(last->key));
+    if (!err && last) json_object_set_new(page, "next", rt_json_text(last->key));
     if (!err || err == RT_ENOTFOUND) return admin_reply_json(call, page);
     json_decref(page);
     unknown_refuse(call, err);
@@ -143,7 +143,7 @@ static void audit_note(struct admin_call *call, const json_t *results) {
             else if (!strstr("name principal action", member))
                 rt_buf_print(&text, " %s", member);
             if (!key && (strcmp(member, "add") == 0 || strcmp(member, "remove") == 0))
-                broker_json_print(value, &text);
+                rt_json_print(value, &text);
         }
     }
     if (count > AUDITED_NAMES_MAX) rt_buf_print(&text, "; %zu more", count - AUDITED_NAMES_MAX);

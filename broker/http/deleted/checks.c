@@ -4,11 +4,11 @@
 
 #include "broker/backup/renumber.h"
 #include "broker/catalog/policies/topic_claims.h"
-#include "broker/half_names.h"
 #include "broker/http/call/topic_room.h"
 #include "broker/http/deleted/deleted.h"
-#include "broker/partitions.h"
-#include "broker/restored_names.h"
+#include "broker/names/restored_topics.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/origin.h"
 
 #define NAME_TEXT(name) (int)(name).full.size, (const char *)(name).full.data
@@ -67,7 +67,7 @@ static void on_page(struct meta_record_op *op, rt_err err) {
 
 static void page_check(struct deleted_call *self, const struct deleted_log *log, size_t index) {
     struct rt_buf path = {0};
-    broker_page_path(rt_bytes_of(broker_json_text_of(log->kept, "name")), BROKER_PAGE_ROWS,
+    broker_page_path(rt_bytes_of(rt_json_text_of(log->kept, "name")), BROKER_PAGE_ROWS,
                      log->content.record.directory.pages[index].id, &path);
     meta_record_stat(self->call.site->topics->storage->context.records, &self->commit,
                      rt_buf_bytes(&path), on_page);

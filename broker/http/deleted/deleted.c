@@ -6,7 +6,7 @@
 
 #include "broker/auth/tables/tables.h"
 #include "broker/http/call/known_rules.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/topic/deleted/keeping.h"
 
 // WHO SEES A TOPIC
@@ -41,14 +41,14 @@ static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log
     log->changed_ms = call->steps.record.changed_ms;
     log->kept = kept;
     log->has_returned = json_object_get(kept, "returnedAs") != NULL;
-    rt_err err = broker_name_of_managed(rt_bytes_of(broker_json_text_of(kept, "name")), &full);
+    rt_err err = broker_name_of_managed(rt_bytes_of(rt_json_text_of(kept, "name")), &full);
     if (!err)
         err = broker_name_parse(rt_arena_copy(call->arena, rt_buf_bytes(&full)), &log->former);
     rt_buf_fini(&full);
     if (err) return false;
     struct rt_bytes whole = log->former.full;
     if (json_object_get(kept, "whole"))
-        whole.size -= log->former.local.size - broker_partitions_local(&log->former).size;
+        whole.size -= log->former.local.size - broker_name_base_local(&log->former).size;
     if (broker_name_parse(whole, &self->former)) return false;
     if (is_of_all(call)) return true;
     if (!rt_bytes_equal(broker_name_namespace(&log->former), rt_bytes_of(space_of_path(call))))
@@ -72,7 +72,7 @@ static json_t *row_of(struct deleted_call *self, const json_t *kept) {
     const uint64_t until_ms = name->deleted_ms + broker_keeping_ms(self->call.site->topics);
     return json_pack(
         "{so so sI sI sb sI sI}", "id", json_sprintf("%016" PRIx64, name->id), "topic",
-        broker_json_text(self->former.full), "partitions",
+        rt_json_text(self->former.full), "partitions",
         json_integer_value(json_object_get(json_object_get(kept, "whole"), "partitions")), "bytes",
         (json_int_t)broker_kept_topic_at(self->names, self->at).bytes, "isQueue",
         json_object_get(kept, "queue") != NULL, "deletedMs", (json_int_t)name->deleted_ms,
@@ -84,8 +84,7 @@ static void on_row(struct admin_call *call, rt_err err) {
     struct deleted_log log;
     json_t *kept = NULL;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err && !broker_json_parse(call->steps.record.data, &kept, NULL) &&
-        log_take(self, kept, &log))
+    if (!err && !rt_json_parse(call->steps.record.data, &kept, NULL) && log_take(self, kept, &log))
         json_array_append_new(json_object_get(call->result, "topics"), row_of(self, kept));
     json_decref(kept);
     self->at += broker_kept_topic_at(self->names, self->at).logs;

@@ -8,7 +8,7 @@
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/call.h"
 #include "broker/parts/upkeep/purge.h"
-#include "broker/queue_records.h"
+#include "broker/records/queues.h"
 #include "broker/service/rpc/remote.h"
 
 // In the record of a namespace that a return has created: the id of the deleted one.
@@ -43,7 +43,8 @@ struct deleted_call {
     bool is_renamed, keeps_id, creates_space;
     int64_t topics_max;  // of the target's namespace
     // The deletion of the record with which this or an earlier request holds the name: a claim
-    // (broker/restored_names.h), or the marked partitioned topic. Without a path: there is none.
+    // (broker/names/restored_topics.h), or the marked partitioned topic. Without a path: there is
+    // none.
     struct meta_record_arguments release;
     bool is_taken;        // by another topic
     const char *refusal;  // during the release

@@ -5,14 +5,14 @@
 #include "broker/auth/tables/tables.h"
 #include "broker/config/log_configs.h"
 #include "broker/http/deleted/deleted.h"
-#include "broker/partitions.h"
+#include "broker/names/restored_topics.h"
 #include "broker/parts/queues/shared/side_log_state.h"
-#include "broker/restored_names.h"
+#include "broker/records/partitions.h"
+#include "broker/records/topic_identity.h"
 #include "broker/service/backlogs/placing.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/deleted/keeping.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic_identity.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
 json_t *deleted_hold(struct deleted_call *self, json_t *value) {
@@ -22,15 +22,15 @@ json_t *deleted_hold(struct deleted_call *self, json_t *value) {
 
 void deleted_note(struct deleted_call *self, const char *text) {
     json_t *notes = json_object_get(self->call.result, "notes");
-    if (!broker_json_has_text(notes, text))
-        json_array_append_new(notes, broker_json_text(rt_bytes_of(text)));
+    if (!rt_json_has_text(notes, text))
+        json_array_append_new(notes, rt_json_text(rt_bytes_of(text)));
 }
 
 bool deleted_is_at_home(const struct deleted_call *self, const json_t *kept) {
-    const char *id = broker_json_text_of(kept, "spaceId");
+    const char *id = rt_json_text_of(kept, "spaceId");
     if (json_integer_value(json_object_get(kept, "tenantMs")) != self->tenant_ms) return false;
     return !self->space || strcmp(id, self->space_id) == 0 ||
-           strcmp(id, broker_json_text_of(self->space, DELETED_SPACE_FORMER)) == 0;
+           strcmp(id, rt_json_text_of(self->space, DELETED_SPACE_FORMER)) == 0;
 }
 
 static const char *text_take(struct deleted_call *self, struct rt_buf *text) {
@@ -88,7 +88,7 @@ struct broker_schema deleted_schema(struct deleted_call *self, const json_t *kep
                                        broker_kept_decode(json_array_get(texts, 2 * i + 1), arena)};
     return (struct broker_schema){
         .version = json_integer_value(json_object_get(kept, "version")),
-        .type = broker_schema_type_of(rt_bytes_of(broker_json_text_of(kept, "type"))),
+        .type = broker_schema_type_of(rt_bytes_of(rt_json_text_of(kept, "type"))),
         .definition = broker_kept_decode(json_object_get(kept, "definition"), arena),
         .properties = properties,
         .property_count = count};
@@ -121,7 +121,7 @@ json_t *deleted_whole_record(struct deleted_call *self) {
     if (!json_is_object(json_object_get(whole, "properties")))
         json_object_set_new(whole, "properties", json_object());
     json_t *properties = json_object_get(whole, "properties");
-    const struct rt_bytes nonce = rt_bytes_of(broker_json_text_of(properties, BROKER_LOG_NONCE));
+    const struct rt_bytes nonce = rt_bytes_of(rt_json_text_of(properties, BROKER_LOG_NONCE));
     if (!self->keeps_id) json_object_del(properties, BROKER_TOPIC_FIRST_MADE);
     if (!self->keeps_id && nonce.size)
         json_object_set_new(properties, BROKER_LOG_NONCE, json_string(nonce_renew(self, nonce)));
@@ -208,7 +208,7 @@ static struct rt_bytes returned_record(struct deleted_call *self, const struct d
     json_object_del(kept, "log");
     json_object_del(kept, "cursors");
     json_object_set_new(kept, "returnedAs", broker_kept_encode(self->target.full));
-    broker_json_print(kept, &text);
+    rt_json_print(kept, &text);
     json_decref(kept);
     return rt_bytes_of(text_take(self, &text));
 }

@@ -55,9 +55,8 @@ static void kept_delete(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (!goes_on(self, err == RT_ENOTFOUND ? RT_OK : err)) return;
     if (self->at == self->count)
-        return admin_reply_json(call,
-                                json_pack("{so sO}", "topic", broker_json_text(self->target.full),
-                                          "notes", json_object_get(call->result, "notes")));
+        return admin_reply_json(call, json_pack("{so sO}", "topic", rt_json_text(self->target.full),
+                                                "notes", json_object_get(call->result, "notes")));
     if (admin_path(call, "%s", self->logs[self->at++].path)) admin_delete(call, kept_delete);
 }
 

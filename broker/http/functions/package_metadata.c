@@ -61,7 +61,7 @@ static json_t *members_take(json_t *given) {
 json_t *package_metadata_parse(struct rt_bytes json) {
     json_t *given = NULL;
     struct rt_why why = {{0}};
-    if (json.size > PACKAGE_METADATA_SIZE_MAX || broker_json_parse(json, &given, &why)) return NULL;
+    if (json.size > PACKAGE_METADATA_SIZE_MAX || rt_json_parse(json, &given, &why)) return NULL;
     return members_take(given);
 }
 

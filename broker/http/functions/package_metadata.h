@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_METADATA_H
 #define GEMINGA_BROKER_HTTP_FUNCTIONS_PACKAGE_METADATA_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // The limit of a client's JSON. Its stored form is less than twice as large.
 enum { PACKAGE_METADATA_SIZE_MAX = 32 << 10 };

@@ -44,7 +44,7 @@ static struct package_upload *upload_of_steps(struct broker_steps *steps) {
 
 static bool is_marked(struct rt_bytes record) {
     json_t *value = NULL;
-    if (broker_json_parse(record, &value, NULL)) return false;
+    if (rt_json_parse(record, &value, NULL)) return false;
     const bool is_deleted = json_is_true(json_object_get(value, "deleted"));
     json_decref(value);
     return is_deleted;

@@ -46,7 +46,7 @@ static void on_listed(struct package_call *self, rt_err err) {
     json_t *names = json_array();
     for (struct rt_bytes rest = rt_buf_bytes(&self->access.data); rest.size;) {
         struct rt_bytes name = rt_bytes_of((const char *)rest.data);
-        json_array_append_new(names, broker_json_text(name));
+        json_array_append_new(names, rt_json_text(name));
         rest = rt_bytes_skip(rest, name.size + 1);
     }
     json_reply(self, names);

@@ -4,12 +4,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/kafka_names.h"
-#include "broker/partitions.h"
+#include "broker/names/kafka.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/transactions/figures.h"
+#include "broker/records/partitions.h"
 #include "runtime/metrics/metrics.h"
 
 // ROWS lie one behind the other in blocks: struct row, the values that are not 0, the labels.
@@ -133,7 +133,7 @@ static void partition_labels_add(struct rt_buf *labels, const struct broker_name
                                  enum broker_audience audience) {
     const int partition = topic->partition < 0 ? 0 : topic->partition;
     struct rt_arena arena = {0};
-    label_add(labels, ",topic=\"", broker_kafka_name_of(broker_partitions_local(topic), &arena));
+    label_add(labels, ",topic=\"", broker_kafka_name_of(broker_name_base_local(topic), &arena));
     rt_arena_fini(&arena);
     if (audience == BROKER_AUDIENCE_ROCKETMQ_GROUP)
         return rt_buf_print(labels, ",queue=\"%d\"", partition);

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "broker/http/metrics/topic_metrics.h"
-#include "broker/partitions.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/transactions/figures.h"
+#include "broker/records/partitions.h"
 
 enum { ATTRIBUTES = 7 };  // field of a data point
 #define MS_PER_S 1000.0
@@ -89,7 +89,7 @@ static void attributes_add(struct rt_buf *out, const struct broker_name *name) {
                    rt_bytes_of(name->is_persistent ? "persistent" : "non-persistent"));
     otlp_attribute(out, ATTRIBUTES, "pulsar.tenant", name->tenant);
     otlp_attribute(out, ATTRIBUTES, "pulsar.namespace", broker_name_namespace(name));
-    if (name->partition >= 0) whole.size -= name->local.size - broker_partitions_local(name).size;
+    if (name->partition >= 0) whole.size -= name->local.size - broker_name_base_local(name).size;
     otlp_attribute(out, ATTRIBUTES, "pulsar.topic", whole);
     if (name->partition >= 0)
         otlp_attribute_number(out, ATTRIBUTES, "pulsar.partition.index", name->partition);

@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "broker/records/namespace_sharing.h"
+#include "broker/records/topic_identity.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/survey.h"
-#include "broker/sharing.h"
-#include "broker/topic_identity.h"
 
 struct definitions_call {
     struct admin_call call;
@@ -33,7 +33,7 @@ static void space_read(struct admin_call *call, rt_err err) {
     json_t *partners = broker_definition_partners(record, call->site->cluster);
     const char *cluster = admin_query(call, "cluster");
     bool is_deleted = json_is_true(json_object_get(record, "deleted"));
-    self->lists_cluster = cluster && broker_json_has_text(partners, cluster);
+    self->lists_cluster = cluster && rt_json_has_text(partners, cluster);
     self->is_inherited = broker_sharing_of(record).is_inherited;
     json_decref(partners);
     json_decref(record);
@@ -114,8 +114,7 @@ static void options_stored(struct admin_call *call, rt_err err) {
 static void options_compare(struct admin_call *call, rt_err err) {
     json_t *former = NULL;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err)
-        RT_IGNORE(broker_json_parse(call->steps.record.data, &former, NULL));  // it is replaced
+    if (!err) RT_IGNORE(rt_json_parse(call->steps.record.data, &former, NULL));  // it is replaced
     json_object_del(former, "ms");
     const bool is_same = json_equal(former, call->body);
     json_decref(former);
@@ -176,7 +175,7 @@ static void exchange(struct admin_call *call) {
 
 static void identity_reply(struct admin_call *call, bool deletes, json_t *deletion) {
     json_t *identity = NULL;
-    RT_IGNORE(broker_json_parse(rt_bytes_of(self_of(call)->identity), &identity, NULL));  // ours
+    RT_IGNORE(rt_json_parse(rt_bytes_of(self_of(call)->identity), &identity, NULL));  // ours
     admin_reply_json(call, json_pack("{so? so? sb}", "topic", identity, "deletion", deletion,
                                      "followsDeletions", deletes));
 }
@@ -213,7 +212,7 @@ static void on_topic(struct broker_record_watch *watch, rt_err err,
     json_t *identity =
         err ? NULL
             : broker_topic_identity(record->properties, record->made_ms, call->site->cluster);
-    broker_json_print(identity, &text);
+    rt_json_print(identity, &text);
     self->identity = rt_arena_text(call->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(identity);

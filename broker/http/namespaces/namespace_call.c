@@ -1,8 +1,8 @@
 #include "broker/http/namespaces/namespace_call.h"
 
-#include "broker/half_names.h"
 #include "broker/http/topics/positions.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/staging_topics.h"
 
 #include <string.h>
 

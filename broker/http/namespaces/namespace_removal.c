@@ -7,9 +7,9 @@
 
 #include "broker/http/functions/package_removal.h"
 #include "broker/http/namespaces/namespace_call.h"
-#include "broker/machine_names.h"
+#include "broker/names/former_standby.h"
+#include "broker/names/state_topics.h"
 #include "broker/service/manage/table_edits.h"
-#include "broker/standby_names.h"
 #include "broker/storage/offload/credentials.h"
 #include "broker/storage/topic_creation.h"
 

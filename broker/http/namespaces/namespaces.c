@@ -8,7 +8,7 @@
 #include "broker/http/namespaces/policy_check.h"
 #include "broker/http/topics/manage_call.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/sharing.h"
+#include "broker/records/namespace_sharing.h"
 
 // LISTING AND READING
 
@@ -116,8 +116,8 @@ static bool space_fill(struct admin_call *call, json_t *space) {
 // create such a namespace. Returns false after refusing the call.
 static bool clusters_fit_name(struct admin_call *call, const json_t *clusters) {
     bool is_own =
-        json_array_size(clusters) == 1 && (broker_json_has_text(clusters, call->site->cluster) ||
-                                           broker_json_has_text(clusters, own_cluster(call)));
+        json_array_size(clusters) == 1 && (rt_json_has_text(clusters, call->site->cluster) ||
+                                           rt_json_has_text(clusters, own_cluster(call)));
     if (!*own_cluster(call) || is_own) return true;
     admin_refuse(call, 412, "Cannot set replication on a non-global namespace");
     return false;
@@ -155,8 +155,7 @@ static void tenant_for_new(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     json_t *tenant = admin_record(call);
     if (!tenant) return;
-    bool is_allowed =
-        !*own || broker_json_has_text(json_object_get(tenant, "allowedClusters"), own);
+    bool is_allowed = !*own || rt_json_has_text(json_object_get(tenant, "allowedClusters"), own);
     json_decref(tenant);
     if (is_allowed) return admin_list_spaces(call, name, spaces_counted);
     admin_refuse(call, 403,

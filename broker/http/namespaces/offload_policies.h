@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_HTTP_NAMESPACES_OFFLOAD_POLICIES_H
 #define GEMINGA_BROKER_HTTP_NAMESPACES_OFFLOAD_POLICIES_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // Thresholds and deletion lag of a namespace have members of their own, which are older than its
 // offload policy. A value in the policy takes precedence, so both are set and the policy's is read.

@@ -4,8 +4,8 @@
 #include "broker/catalog/policies/values.h"
 #include "broker/http/call/call.h"
 #include "broker/http/namespaces/namespace_call.h"
-#include "broker/standby_names.h"
-#include "broker/typed_names.h"
+#include "broker/names/former_standby.h"
+#include "broker/names/user_input.h"
 
 static const struct broker_value_member members[] = {
     {"adminRoles", &broker_value_texts, "[]"}, {"allowedClusters", &broker_value_texts, "[]"}, {0}};

@@ -227,7 +227,7 @@ static struct proto_ledger_custom custom_of(const char *key, struct rt_bytes val
 static void copy_create(struct copy_call *self, const char *kind) {
     struct admin_call *call = &self->call;
     const char *path = backup_topic_path(&self->name, call->arena);
-    const char *isolation = broker_json_text_of(call->body, "isolation");
+    const char *isolation = rt_json_text_of(call->body, "isolation");
     struct ledger_recipe recipe = call->site->topics->options.recipe;
     struct managed_origin origin = {path, (int32_t)admin_restored_number(call, "version")};
     struct proto_ledger_custom custom[] = {
@@ -272,9 +272,9 @@ static void post_ledger(struct admin_call *call) {
     if (!admin_restored_begin(call, &self->name) ||
         !admin_restored_bytes(call, "note", &self->note))
         return;
-    const char *kind = broker_json_text_of(call->body, "kind");
-    const struct backup_restored source = {.from = broker_json_text_of(call->body, "from")};
-    self->instance = broker_json_text_of(call->body, "instance");
+    const char *kind = rt_json_text_of(call->body, "kind");
+    const struct backup_restored source = {.from = rt_json_text_of(call->body, "from")};
+    self->instance = rt_json_text_of(call->body, "instance");
     self->former = admin_restored_number(call, "ledger");
     self->entries = admin_restored_number(call, "entries");
     self->is_compacted = strcmp(kind, "compacted") == 0;

@@ -10,12 +10,12 @@
 #include "broker/backup/renumber.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/catalog/topic_policies/topic_policies.h"
-#include "broker/half_names.h"
 #include "broker/http/call/topic_room.h"
 #include "broker/http/region/region.h"
-#include "broker/partitions.h"
+#include "broker/names/restored_topics.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/replication/shadow_access.h"
-#include "broker/restored_names.h"
+#include "broker/records/partitions.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/rpc/remote.h"
 #include "broker/storage/log/pages/walk.h"
@@ -66,7 +66,7 @@ int64_t admin_restored_number(const struct admin_call *call, const char *key) {
 
 bool admin_restored_bytes(struct admin_call *call, const char *key, struct rt_bytes *bytes) {
     struct rt_buf decoded = {0};
-    rt_err err = rt_base64_decode(rt_bytes_of(broker_json_text_of(call->body, key)), &decoded);
+    rt_err err = rt_base64_decode(rt_bytes_of(rt_json_text_of(call->body, key)), &decoded);
     *bytes = rt_arena_copy(call->arena, rt_buf_bytes(&decoded));
     rt_buf_fini(&decoded);
     if (err) admin_refuse(call, 400, "`%s` is not Base64", key);
@@ -112,7 +112,7 @@ static void answer(struct claim_call *self, const char *state, const char *mark)
     const size_t size_max = meta_records_size_max(records_of(&self->call), rt_bytes_of(self->path));
     admin_reply_json(&self->call,
                      json_pack("{s:s, s:o, s:b, s:i, s:I, s:I, s:I}", "state", state, "mark",
-                               broker_json_text(rt_bytes_of(mark)), "hasWhole", self->has_whole,
+                               rt_json_text(rt_bytes_of(mark)), "hasWhole", self->has_whole,
                                "version", self->change.version, "zxid",
                                (json_int_t)self->change.made_zxid, "sizeMax", (json_int_t)size_max,
                                "pageLedgers", (json_int_t)self->call.site->config->page_ledgers));
@@ -234,7 +234,7 @@ static void on_plain(struct admin_call *call, rt_err err) {
 // A name belongs either to a partitioned topic, or to one without partitions.
 static void on_whole(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
-    const size_t suffix = self->name.local.size - broker_partitions_local(&self->name).size;
+    const size_t suffix = self->name.local.size - broker_name_base_local(&self->name).size;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err && !suffix) return log_read(self, on_log);
     if (err) {
@@ -247,7 +247,7 @@ static void on_whole(struct admin_call *call, rt_err err) {
     if (!record) return;
     const json_t *properties = json_object_get(record, "properties");
     const char *mark =
-        rt_arena_print(call->arena, "%s", broker_json_text_of(properties, BROKER_RESTORED_MARK));
+        rt_arena_print(call->arena, "%s", rt_json_text_of(properties, BROKER_RESTORED_MARK));
     json_decref(record);
     self->has_whole = suffix && !is_deleted && strcmp(mark, self->mark) == 0;
     if (!self->has_whole) return answer(self, "exists", mark);
@@ -273,7 +273,7 @@ static void post_claim(struct admin_call *call) {
     struct claim_call *self = claim_of(call);
     if (!admin_restored_begin(call, &self->name)) return;
     self->path = backup_topic_path(&self->name, call->arena);
-    self->mark = broker_json_text_of(call->body, "mark");
+    self->mark = rt_json_text_of(call->body, "mark");
     if (!*self->mark) return admin_refuse(call, 400, "`mark` is missing");
     if (self->name.partition >= (int32_t)broker_partitions_max(call->site->config->partitions_max))
         return admin_refuse(call, 412, "The topic has more partitions than are permitted");
@@ -345,7 +345,7 @@ static void policies_store(struct claim_call *self) {
 
 static void child_create(struct claim_call *self, const char *kind) {
     struct admin_call *call = &self->call;
-    const char *child = broker_json_text_of(call->body, "name");
+    const char *child = rt_json_text_of(call->body, "name");
     struct rt_buf parent = {0};
     if (strchr(child, '/')) return admin_refuse(call, 400, "`name` is invalid");
     if (strcmp(kind, "page") == 0)
@@ -361,7 +361,7 @@ static void child_create(struct claim_call *self, const char *kind) {
 static void on_claim_read(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
     struct admin_call *call = &self->call;
-    const char *kind = broker_json_text_of(call->body, "kind");
+    const char *kind = rt_json_text_of(call->body, "kind");
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (err || steps->record.version != admin_restored_number(call, "version") ||
         steps->record.made_zxid != admin_restored_number(call, "zxid") || !has_read_claim(call))
@@ -418,7 +418,7 @@ static void offset_offer(struct rt_timer *timer) {
         return admin_refuse(call, 503, "The coordinator of the group does not answer");
     self->remote = (struct broker_remote_call){.done = on_offered};
     if (!broker_mirror_offer(call->steps.service, &self->remote, &self->name,
-                             broker_json_text_of(call->body, "mirror"),
+                             rt_json_text_of(call->body, "mirror"),
                              admin_restored_number(call, "offset")))
         admin_reply_json(call, json_object());
 }

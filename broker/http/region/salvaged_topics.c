@@ -11,13 +11,13 @@
 
 #include "broker/auth/origin_notes.h"
 #include "broker/config/log_configs.h"
-#include "broker/half_names.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/region/region.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/parts/transactions/buffer.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/kept/guard.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
@@ -296,7 +296,7 @@ static void on_plain(struct admin_call *call, rt_err err) {
         field_text(properties, BROKER_LOG_CONFIG_PREFIX "retention.ms", RT_BYTES_LITERAL("-1"));
     }
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     if (whole_path(call))
         broker_steps_create_topic(&call->steps, rt_buf_bytes(&text), on_whole_created);
     rt_buf_fini(&text);
@@ -308,7 +308,7 @@ static void on_whole(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!self->partitions) return err ? log_read(call) : answer(call, "exists");
     if (err) {
-        size_t suffix = self->name.local.size - broker_partitions_local(&self->name).size;
+        size_t suffix = self->name.local.size - broker_name_base_local(&self->name).size;
         if (admin_path(call, "%.*s", (int)(strlen(self->log_path) - suffix), self->log_path))
             admin_read(call, on_plain);
         return;
@@ -316,8 +316,8 @@ static void on_whole(struct admin_call *call, rt_err err) {
     const struct broker_partitions whole = broker_partitions_read(call->steps.record.data);
     json_t *record = admin_record(call);
     if (!record) return;
-    bool is_own = strcmp(broker_json_text_of(json_object_get(record, "properties"), MARK),
-                         self->instance) == 0;
+    bool is_own =
+        strcmp(rt_json_text_of(json_object_get(record, "properties"), MARK), self->instance) == 0;
     json_decref(record);
     if (!is_own || whole.is_deleted || (uint32_t)self->name.partition >= whole.count)
         return answer(call, "exists");
@@ -385,7 +385,7 @@ static bool ledgers_take(struct topic_call *self, const struct offload_settings 
     for (size_t i = self->numbered; i < self->count; i++) {
         const json_t *item = json_array_get(list, i - self->numbered);
         struct proto_ml_ledger *ledger = &self->ledgers[i];
-        if (!admin_salvage_ledger(&self->call, settings, broker_json_text_of(item, "key"),
+        if (!admin_salvage_ledger(&self->call, settings, rt_json_text_of(item, "key"),
                                   self->instance, ledger))
             return false;
         self->end_offset = number_or(item, "endOffset", self->end_offset);
@@ -419,7 +419,7 @@ static void put_topic(struct admin_call *call) {
     const struct offload_settings *settings = admin_salvage_settings(call);
     if (!settings) return;
     self->instance =
-        rt_arena_text(call->arena, rt_bytes_of(broker_json_text_of(call->body, "instance")));
+        rt_arena_text(call->arena, rt_bytes_of(rt_json_text_of(call->body, "instance")));
     self->partitions = number_or(call->body, "partitions", 0);
     self->is_log = json_is_true(json_object_get(call->body, "hasOffsets"));
     self->is_dry_run = admin_query_is_true(call, "dryRun", false);
@@ -427,7 +427,7 @@ static void put_topic(struct admin_call *call) {
     if (objection) return admin_refuse(call, 412, "%s", objection);
     const json_t *ledgers = json_object_get(call->body, "ledgers");
     self->is_partial = json_is_true(json_object_get(call->body, "isPartial"));
-    if (!earlier_take(self, broker_json_text_of(call->body, "earlier"), json_array_size(ledgers)))
+    if (!earlier_take(self, rt_json_text_of(call->body, "earlier"), json_array_size(ledgers)))
         return admin_refuse(call, 400, "`earlier` is not the answer to the part before");
     if (!ledgers_take(self, settings, ledgers))
         return admin_refuse(call, 400, "Each of `ledgers` needs its key, entries and size");

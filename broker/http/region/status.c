@@ -72,9 +72,8 @@ static void sample_print(struct rt_buf *out, const char *name, const json_t *sta
                          const json_t *space, const char *label, const char *text,
                          const json_t *value) {
     struct rt_buf labels = {0};
-    rt_metric_label(&labels, "cluster", rt_bytes_of(broker_json_text_of(status, "cluster")));
-    if (space)
-        rt_metric_label(&labels, "namespace", rt_bytes_of(broker_json_text_of(space, "name")));
+    rt_metric_label(&labels, "cluster", rt_bytes_of(rt_json_text_of(status, "cluster")));
+    if (space) rt_metric_label(&labels, "namespace", rt_bytes_of(rt_json_text_of(space, "name")));
     if (label) rt_metric_label(&labels, label, rt_bytes_of(text));
     rt_buf_print(out, "geminga_region_%s{%s} ", name, (const char *)labels.data);
     if (json_is_integer(value))
@@ -93,7 +92,7 @@ static void gaps_print(struct rt_buf *out, const json_t *status, const json_t *s
     const json_t *gaps = json_object_get(space ? space : status, "gaps");
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i);
-        sample_print(out, "unprotected", status, space, "kind", broker_json_text_of(gap, "kind"),
+        sample_print(out, "unprotected", status, space, "kind", rt_json_text_of(gap, "kind"),
                      json_object_get(gap, "count"));
     }
     if (space && json_is_false(json_object_get(space, "isReplicated")))

@@ -1,5 +1,5 @@
-#include "broker/http/region/survey.h"
 #include "broker/backup/records.h"
+#include "broker/http/region/survey.h"
 
 #include <string.h>
 
@@ -182,7 +182,7 @@ static void on_children(struct meta_record_op *op, rt_err err) {
             rt_arena_print(&self->scratch, "%s%s%.*s", self->space, *self->space ? "/" : "",
                            (int)op->names[i].size, (const char *)op->names[i].data);
         if (strcmp(name, "pulsar") != 0)
-            json_array_append_new(self->left, broker_json_text(rt_bytes_of(name)));
+            json_array_append_new(self->left, rt_json_text(rt_bytes_of(name)));
     }
     space_next(self);
 }
@@ -219,7 +219,7 @@ static void on_backup(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     json_t *record = NULL;
     if (step_has_failed(self, err)) return;
-    if (broker_json_parse(op->data, &record, NULL)) record = NULL;
+    if (rt_json_parse(op->data, &record, NULL)) record = NULL;
     int64_t last_ms = json_integer_value(json_object_get(record, "lastMs"));
     int64_t now_ms = (int64_t)broker_stats_now_ms(self->request->site->topics);
     json_decref(record);
@@ -246,7 +246,7 @@ static void on_visited(struct region_visit *visit) {
 
 static void silence_note(struct region_survey *self, const char *id) {
     json_array_append_new(json_object_get(self->status, "silentBrokers"),
-                          broker_json_text(rt_bytes_of(id)));
+                          rt_json_text(rt_bytes_of(id)));
 }
 
 static void on_answer(struct broker_peer_request *request) {
@@ -254,7 +254,7 @@ static void on_answer(struct broker_peer_request *request) {
     struct region_survey *self = question->survey;
     json_t *share = NULL;
     question->is_open = false;
-    if (broker_peer_is_ok(request) && !broker_json_parse(request->body, &share, NULL) &&
+    if (broker_peer_is_ok(request) && !rt_json_parse(request->body, &share, NULL) &&
         json_is_object(share))
         region_tally_merge(self->tally, share);
     else
@@ -316,7 +316,7 @@ void region_survey_start(struct region_survey_request *request) {
     self->tally = json_object();
     self->left = json_array();
     self->status = json_pack("{s:o, s:s?, s:[], s:[]}", "cluster",
-                             broker_json_text(rt_bytes_of(request->site->cluster)), "copy",
+                             rt_json_text(rt_bytes_of(request->site->cluster)), "copy",
                              *copy ? copy : NULL, "silentBrokers", "namespaces");
     rt_timer_init(&self->timer, self->context->loop, timer_fire, "region.survey");
     step(self, true, "/admin/clusters", on_clusters);

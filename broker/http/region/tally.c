@@ -41,7 +41,7 @@ static json_t *space_need(json_t *tally, struct rt_bytes space) {
 static void example_add(json_t *object, const char *key, json_t *text) {
     json_t *list = member_need(object, rt_bytes_of(key), json_array);
     if (json_string_length(text) && json_array_size(list) < EXAMPLES_MAX &&
-        !broker_json_has_text(list, json_string_value(text)))
+        !rt_json_has_text(list, json_string_value(text)))
         json_array_append(list, text);
     json_decref(text);
 }
@@ -67,14 +67,14 @@ void region_tally_gap(json_t *tally, const struct broker_gap *gap) {
         member_need(space_need(tally, gap->space), rt_bytes_of(kinds[gap->kind].name), json_object);
     number_add(own, "count", gap->count);
     number_add(own, "unknown", gap->is_unknown);
-    example_add(own, "examples", broker_json_text(gap->subject));
+    example_add(own, "examples", rt_json_text(gap->subject));
 }
 
 void region_tally_trouble(json_t *tally, struct rt_bytes space, const char *topic,
                           const char *why) {
     struct rt_buf text = {0};
     rt_buf_print(&text, "%s: %s", topic, why);
-    example_add(space_need(tally, space), "heldUp", broker_json_text(rt_buf_bytes(&text)));
+    example_add(space_need(tally, space), "heldUp", rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
 }
 

@@ -4,8 +4,8 @@
 #ifndef GEMINGA_BROKER_HTTP_REGION_TALLY_H
 #define GEMINGA_BROKER_HTTP_REGION_TALLY_H
 
-#include "broker/gaps.h"
-#include "broker/json.h"
+#include "broker/types/unreplicated_state.h"
+#include "runtime/json/json.h"
 
 // Of one topic that is replicated: the messages that were published here and no other cluster has.
 struct region_loss {

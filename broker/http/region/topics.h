@@ -5,10 +5,10 @@
 #ifndef GEMINGA_BROKER_HTTP_REGION_TOPICS_H
 #define GEMINGA_BROKER_HTTP_REGION_TOPICS_H
 
-#include "broker/half_names.h"
 #include "broker/http/call/admin.h"
 #include "broker/http/region/tally.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/staging_topics.h"
 #include "broker/storage/log/pages/pages.h"
 
 // The broker's own topics are none of the operator's concern; half messages are a gap of their own.

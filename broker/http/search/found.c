@@ -4,8 +4,8 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/http/call/fields.h"
-#include "broker/json.h"
 #include "proto/protobuf/item_inline.h"
+#include "runtime/json/json.h"
 #include "runtime/text/base64.h"
 
 enum { NAME_BYTES_MAX = 4 << 10, PROPERTIES_BYTES_MAX = 32 << 10 };
@@ -62,7 +62,7 @@ static size_t properties_add(json_t *object, struct broker_properties rest) {
         }
         bytes += size;
         json_array_append_new(
-            pairs, json_pack("[o, o]", broker_json_text(pair.key), broker_json_text(pair.value)));
+            pairs, json_pack("[o, o]", rt_json_text(pair.key), rt_json_text(pair.value)));
     }
     json_object_set_new(object, "properties", pairs);
     if (omitted) field_int(object, "omittedProperties", omitted);

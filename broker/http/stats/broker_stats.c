@@ -150,7 +150,7 @@ static int levels_shared(const struct listing *self) {
 
 static void key_print(struct rt_buf *out, struct rt_bytes text) {
     json_t *key = json_stringn((const char *)text.data, text.size);
-    broker_json_print(key, out);
+    rt_json_print(key, out);
     rt_buf_print(out, ":");
     json_decref(key);
 }
@@ -180,7 +180,7 @@ static void row_print(struct listing *self) {
     json_t *stats = is_there ? topic_stats_json(topic, &options) : json_object();
     levels_print(self, levels_shared(self));
     key_print(&self->piece, row->full);
-    broker_json_print(stats, &self->piece);
+    rt_json_print(stats, &self->piece);
     json_decref(stats);
     rt_arena_clear(&self->arena);
     self->at++;

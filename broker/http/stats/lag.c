@@ -1,7 +1,7 @@
 #include "broker/http/stats/lag.h"
 
 #include "broker/http/call/fields.h"
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/trends/oldest.h"
 #include "broker/parts/trends/stalls.h"

@@ -4,9 +4,9 @@
 #include "broker/http/stats/topic_stats.h"
 #include "broker/http/stats/why_blocked.h"
 #include "broker/http/topics/topic_call.h"
-#include "broker/json_size.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/search.h"
+#include "runtime/json/size.h"
 
 static struct topic_stats_options options_of(struct admin_call *call) {
     return (struct topic_stats_options){
@@ -51,8 +51,7 @@ static size_t subscription_values(const struct broker_subscription *subscription
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
-        if (values <= BROKER_JSON_VALUES_MAX)
-            values += party_values(&consumer->party, consumer->name);
+        if (values <= RT_JSON_VALUES_MAX) values += party_values(&consumer->party, consumer->name);
     }
     return values;
 }
@@ -63,13 +62,13 @@ static bool stats_are_too_large(const struct broker_topic *topic,
     rt_list_each (node, &topic->producers) {
         const struct broker_producer *producer =
             rt_container_of(node, struct broker_producer, link);
-        if (!options->without_publishers && values <= BROKER_JSON_VALUES_MAX)
+        if (!options->without_publishers && values <= RT_JSON_VALUES_MAX)
             values += party_values(&producer->party, producer->name);
     }
     for (const struct broker_subscription *item = topic->subscriptions;
-         item && values <= BROKER_JSON_VALUES_MAX; item = item->hh.next)
+         item && values <= RT_JSON_VALUES_MAX; item = item->hh.next)
         values += subscription_values(item, options);
-    return values > BROKER_JSON_VALUES_MAX;
+    return values > RT_JSON_VALUES_MAX;
 }
 
 // AGE OF THE BACKLOGS. This reads the first unacknowledged entry of each subscription, so only if
@@ -149,7 +148,7 @@ static void stats_gather(struct topic_call *self,
         return topic_refuse(self, 412,
                             "The statistics have more than %d values: ask with "
                             "excludeConsumers=true and excludePublishers=true, or as a superuser",
-                            BROKER_JSON_VALUES_MAX);
+                            RT_JSON_VALUES_MAX);
     json_t *stats = visible_part(self, topic_stats_json(self->topic, &options), "subscriptions");
     if (!self->topic->name.is_persistent ||
         !admin_query_is_true(&self->call, "getEarliestTimeInBacklog", false))

@@ -6,7 +6,7 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/stats/lag.h"
 #include "broker/http/stats/replication_stats.h"
-#include "broker/kafka_names.h"
+#include "broker/names/kafka.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/topic.h"
 
@@ -250,7 +250,7 @@ static void group_explain(struct why_blocked_call *self, const json_t *group) {
     const struct broker_name *topic = &self->topic.name;
     const uint64_t named = topic->partition < 0 ? 0 : (uint64_t)topic->partition;
     const struct rt_bytes known_as =
-        broker_kafka_name_of(broker_partitions_local(topic), self->topic.call.arena);
+        broker_kafka_name_of(broker_name_base_local(topic), self->topic.call.arena);
     json_t *row, *reason;
     size_t i = 0, j = 0;
     json_array_foreach(json_object_get(group, "partitions"), i, row) {

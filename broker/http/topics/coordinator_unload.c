@@ -4,7 +4,7 @@
 
 #include "broker/coordinators/transactions/assignment.h"
 #include "broker/coordinators/transactions/coordinators.h"
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 
 struct unloading {
     struct txn_eviction eviction;

@@ -55,14 +55,14 @@ static rt_err real_encode(const char *digits, struct rt_bytes text, bool is_doub
 static rt_err json_encode(enum proto_pulsar_schema_type type, struct rt_bytes definition,
                           struct rt_bytes text, struct rt_buf *out, struct rt_why *why) {
     json_t *value = NULL;
-    rt_err err = broker_json_parse(text, &value, why);
+    rt_err err = rt_json_parse(text, &value, why);
     if (!err && !value) value = json_null();
     if (!err && type == PROTO_PULSAR_SCHEMA_JSON)
         err = admin_check_json(definition, value, text.size, why);
     if (!err && type == PROTO_PULSAR_SCHEMA_AVRO)
         err = admin_encode_avro(definition, value, out, why);
     else if (!err)
-        broker_json_print(value, out);
+        rt_json_print(value, out);
     json_decref(value);
     return err;
 }

@@ -2,8 +2,8 @@
 #ifndef GEMINGA_BROKER_HTTP_TOPICS_ENCODING_H
 #define GEMINGA_BROKER_HTTP_TOPICS_ENCODING_H
 
-#include "broker/json.h"
-#include "broker/schema.h"
+#include "broker/types/schema.h"
+#include "runtime/json/json.h"
 
 // Appends `text` to `out`, encoded with a schema of this type. Texts for AVRO and JSON are JSON; in
 // AVRO a union is null or {"type": value}. RT_EINVAL: the text does not match the schema.

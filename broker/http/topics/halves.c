@@ -1,9 +1,9 @@
 // Shows the half messages of a companion topic, and stores the verdicts of operators.
 #include "broker/parts/queues/halves/halves.h"
 
-#include "broker/half_names.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/queues/shared/queue_values.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 10000 };

@@ -107,7 +107,7 @@ bool admin_properties_take(struct admin_call *call, json_t *properties) {
         }
         if (json_is_number(value) || json_is_boolean(value))
             json_object_set_new(properties, key,
-                                broker_json_text(broker_member_text(value, call->arena)));
+                                rt_json_text(broker_member_text(value, call->arena)));
     }
     return true;
 }

@@ -2,9 +2,9 @@
 #ifndef GEMINGA_BROKER_HTTP_TOPICS_MESSAGE_JSON_H
 #define GEMINGA_BROKER_HTTP_TOPICS_MESSAGE_JSON_H
 
-#include "broker/json.h"
-#include "broker/schema.h"
+#include "broker/types/schema.h"
 #include "runtime/arena.h"
+#include "runtime/json/json.h"
 #include "runtime/loop.h"
 
 // What all messages of a request have in common.

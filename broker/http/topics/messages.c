@@ -99,7 +99,7 @@ static int append(const char *text, size_t size, void *out) {
 }
 
 static void text_append(struct rt_buf *out, struct rt_bytes text) {
-    json_t *string = broker_json_text(text);  // replaces invalid UTF-8
+    json_t *string = rt_json_text(text);  // replaces invalid UTF-8
     RT_IGNORE(json_dump_callback(string, append, out, JSON_ENSURE_ASCII | JSON_ENCODE_ANY) != 0);
     json_decref(string);
 }

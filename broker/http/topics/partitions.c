@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/definition.h"
 #include "broker/http/topics/manage_call.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/records/definition.h"
 #include "broker/service/resolve.h"
 #include "broker/storage/offload/custody.h"
 

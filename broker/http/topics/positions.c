@@ -3,12 +3,12 @@
 
 #include <stdlib.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/topic/entry.h"
-#include "broker/topic/taken_range.h"
 #include "broker/topic/search.h"
+#include "broker/topic/taken_range.h"
 #include "broker/topic/trimming.h"
 
 struct position_call {

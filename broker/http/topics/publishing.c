@@ -12,7 +12,7 @@
 #include "broker/http/call/location.h"
 #include "broker/http/topics/message_json.h"
 #include "broker/http/topics/schema_json.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/attach/schemas.h"
 #include "broker/service/attach/topic_load.h"
 #include "broker/service/handles/writer.h"
@@ -103,7 +103,7 @@ static void on_forwarded(struct admin_call *call, const char *refusal, struct rt
     struct publishing *own = rt_container_of(call, struct publishing, call);
     json_t *answer = NULL;
     size_t i = 0;
-    if (!refusal) RT_IGNORE(broker_json_parse(body, &answer, NULL));  // then it has no results
+    if (!refusal) RT_IGNORE(rt_json_parse(body, &answer, NULL));  // then it has no results
     const json_t *results = json_object_get(answer, "messagePublishResults");
     for (struct publishing_message *each = own->targets[own->at].messages; each;
          each = each->next) {
@@ -124,7 +124,7 @@ static void partition_forward(struct publishing *own) {
     for (const struct publishing_message *each = target->messages; each; each = each->next)
         json_array_append(messages, (json_t *)each->given);
     json_object_set_new(body, "messages", messages);
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     json_decref(body);
     const struct rt_bytes printed = rt_arena_copy(call->arena, rt_buf_bytes(&text));
     rt_buf_clear(&text);
@@ -485,7 +485,7 @@ static bool name_check(struct publishing *own) {
 static void post_messages(struct admin_call *call) {
     struct publishing *own = rt_container_of(call, struct publishing, call);
     struct rt_why why = {{0}};
-    if (broker_json_parse_content(rt_http_body(call->http), &call->body, &why))
+    if (rt_json_parse_content(rt_http_body(call->http), &call->body, &why))
         return admin_refuse(call, 400, "%s", why.text);
     if (!messages_take(own) || !admin_topic(call, &own->name)) return;
     if (own->name.partition >= 0)
@@ -493,7 +493,7 @@ static void post_messages(struct admin_call *call) {
     own->sent = json_copy(call->body);
     json_object_set_new(call->body, "sent", own->sent);  // released with the body
     const json_t *version = json_object_get(call->body, "schemaVersion");
-    const char *producer = broker_json_text_of(call->body, "producerName");
+    const char *producer = rt_json_text_of(call->body, "producerName");
     own->format.producer_name = *producer ? producer : "RestProducer";
     own->format.version = json_is_integer(version) ? json_integer_value(version) : -1;
     if (own->format.version < 0 && !admin_message_schema_take(call, &own->schema)) return;

@@ -53,15 +53,14 @@ static bool member_take(struct admin_call *call, const char *member, struct brok
     struct rt_buf plain = {0};
     struct rt_why why = {{0}};
     json_t *info = NULL;
-    rt_err err =
-        broker_json_parse(rt_bytes_of(broker_json_text_of(call->body, member)), &info, &why);
+    rt_err err = rt_json_parse(rt_bytes_of(rt_json_text_of(call->body, member)), &info, &why);
     if (err || !json_is_object(info)) {
         json_decref(info);
         admin_refuse(call, 400, "%s is not a valid schema: %s", member, why.text);
         return false;
     }
     json_object_set_new(call->body, member, info);
-    const char *definition = broker_json_text_of(info, "schema");
+    const char *definition = rt_json_text_of(info, "schema");
     if (*definition && !strchr("{[\"", *definition) &&
         !rt_base64_decode(rt_bytes_of(definition), &plain))
         json_object_set_new(info, "schema", json_stringn((const char *)plain.data, plain.size));
@@ -97,11 +96,10 @@ static void pair_make(struct rt_arena *arena, const struct broker_schema *key,
 
 bool admin_message_schema_take(struct admin_call *call, struct broker_schema *schema) {
     struct broker_schema key;
-    bool has_key = *broker_json_text_of(call->body, "keySchema");
+    bool has_key = *rt_json_text_of(call->body, "keySchema");
     *schema = (struct broker_schema){.type = PROTO_PULSAR_SCHEMA_STRING};
     if (has_key && !member_take(call, "keySchema", &key)) return false;
-    if (*broker_json_text_of(call->body, "valueSchema") &&
-        !member_take(call, "valueSchema", schema))
+    if (*rt_json_text_of(call->body, "valueSchema") && !member_take(call, "valueSchema", schema))
         return false;
     if (has_key) pair_make(call->arena, &key, schema);
     return true;

@@ -3,7 +3,7 @@
 #define GEMINGA_BROKER_HTTP_TOPICS_SCHEMA_JSON_H
 
 #include "broker/http/call/call.h"
-#include "broker/schema.h"
+#include "broker/types/schema.h"
 
 // Reads {"type": ..., "schema": ..., "properties": {...}} into `schema`, which borrows from
 // `given`. Returns false after refusing the call.

@@ -3,11 +3,11 @@
 
 #include "broker/catalog/policies/policies.h"
 #include "broker/catalog/schemas/compatibility.h"
-#include "broker/half_names.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/manage_call.h"
 #include "broker/http/topics/schema_json.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/names/staging_topics.h"
 #include "proto/pulsar/schema_records.h"
 
 struct schema_call;
@@ -41,7 +41,7 @@ static struct schema_call *own_of_op(struct broker_schema_op *op) {
 
 static void half_write(struct rt_writer *w, const json_t *half) {
     struct rt_buf text = {0};
-    if (json_is_object(half) || json_is_array(half)) broker_json_print(half, &text);
+    if (json_is_object(half) || json_is_array(half)) rt_json_print(half, &text);
     if (json_is_string(half)) rt_buf_append(&text, rt_bytes_of(json_string_value(half)));
     rt_write_be32(w, (uint32_t)text.size);
     rt_write_bytes(w, rt_buf_bytes(&text));
@@ -52,7 +52,7 @@ static json_t *half_read(struct rt_reader *r) {
     json_t *half = NULL;
     int32_t size = (int32_t)rt_read_be32(r);
     struct rt_bytes text = size > 0 ? rt_read_bytes(r, (size_t)size) : RT_BYTES("", 0);
-    if (broker_json_parse(text, &half, NULL)) half = NULL;
+    if (rt_json_parse(text, &half, NULL)) half = NULL;
     return half ? half : json_string("");
 }
 
@@ -62,7 +62,7 @@ static void definition_print(const struct broker_schema *schema, struct rt_buf *
     struct rt_reader r = rt_reader_over(schema->definition);
     json_t *key = half_read(&r), *value = half_read(&r);
     json_t *both = json_pack("{s:o, s:o}", "key", key, "value", value);
-    broker_json_print(both, out);
+    rt_json_print(both, out);
     json_decref(both);
 }
 
@@ -84,10 +84,10 @@ static json_t *schema_json(struct admin_call *call, const struct broker_schema *
     json_object_set_new(out, "version", json_integer(schema->version));
     field_text(out, "type", rt_bytes_of(broker_schema_type_name(schema->type)));
     json_object_set_new(out, "timestamp", json_integer(schema->stored_ms));
-    json_object_set_new(out, "data", broker_json_text(rt_buf_bytes(&text)));  // keeps a NUL
+    json_object_set_new(out, "data", rt_json_text(rt_buf_bytes(&text)));  // keeps a NUL
     for (size_t i = 0; i < schema->property_count; i++)
         json_object_set_new(properties, rt_arena_text(call->arena, schema->properties[i].key),
-                            broker_json_text(schema->properties[i].value));
+                            rt_json_text(schema->properties[i].value));
     json_object_set_new(out, "properties", properties);
     rt_buf_fini(&text);
     return out;
@@ -225,7 +225,7 @@ static bool pair_read(struct admin_call *call) {
     struct rt_buf pair = {0};
     struct rt_writer w = rt_writer_into(&pair);
     if (own->schema.type != PROTO_PULSAR_SCHEMA_KEY_VALUE) return true;
-    if (broker_json_parse(own->schema.definition, &both, NULL) || !json_is_object(both)) {
+    if (rt_json_parse(own->schema.definition, &both, NULL) || !json_is_object(both)) {
         json_decref(both);
         admin_refuse(call, 422, "A KEY_VALUE schema is {\"key\": ..., \"value\": ...}");
         return false;

@@ -3,7 +3,7 @@
 
 #include "broker/http/topics/manage_call.h"
 #include "broker/http/topics/topic_call.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicated_subscriptions.h"

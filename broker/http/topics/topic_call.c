@@ -5,12 +5,13 @@
 #include <string.h>
 
 #include "broker/http/topics/manage_call.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/shards.h"
 #include "broker/storage/log/managed_proof.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/types/admin_reply.h"
+#include "broker/types/topic_loop.h"
 
 // NAMES AND PATHS
 
@@ -256,7 +257,7 @@ static void on_forwarded(struct admin_forward *forward) {
         broker_peer_lacks_subject(&forward->peer) || is_needless(self, &forward->peer);
     if (!admin_forward_is_ok(forward) && !is_skipped) return admin_forward_refuse(forward);
     RT_IGNORE(
-        broker_json_parse(forward->peer.body, &answer, NULL));  // an invalid answer counts as none
+        rt_json_parse(forward->peer.body, &answer, NULL));  // an invalid answer counts as none
     if (self->merge && !is_skipped) self->merge(self, answer);
     json_decref(answer);
     topic_next(self);

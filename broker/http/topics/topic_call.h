@@ -12,7 +12,7 @@
 
 #include "broker/http/call/forward.h"
 #include "broker/http/call/redirect.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/manage/bulk_end.h"
 
 #define TOPIC_PATH "/admin/v2/:domain/:tenant/:namespace/:topic"

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "broker/catalog/topic_policies/topic_policies.h"
-#include "broker/half_names.h"
 #include "broker/http/call/known_rules.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/service/manage/manage.h"
 #include "broker/service/survey.h"
 #include "broker/topic/queue_topic.h"
@@ -50,7 +50,7 @@ static void companion_note(json_t *row, const struct broker_name *name) {
     const bool is_target = has_target && !broker_name_parse(rt_buf_bytes(&full), &target);
     json_object_set_new(
         row, "companionOf",
-        broker_json_text(is_target ? broker_partitions_local(&target) : RT_BYTES_LITERAL("")));
+        rt_json_text(is_target ? broker_name_base_local(&target) : RT_BYTES_LITERAL("")));
     rt_buf_fini(&full);
 }
 
@@ -191,8 +191,7 @@ static void on_wholes(struct broker_wholes_query *query, rt_err err, const struc
             return;
     }
     if (self->count == PAGE_TOPICS)
-        json_object_set_new(call->result, "next",
-                            broker_json_text(self->names[PAGE_TOPICS - 1].local));
+        json_object_set_new(call->result, "next", rt_json_text(self->names[PAGE_TOPICS - 1].local));
     policies_await(self);
 }
 

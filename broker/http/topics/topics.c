@@ -2,11 +2,11 @@
 #include <string.h>
 
 #include "broker/cluster/owners/bundles.h"
-#include "broker/half_names.h"
 #include "broker/http/call/known_rules.h"
 #include "broker/http/topics/coordinator_unload.h"
 #include "broker/http/topics/manage_call.h"
-#include "broker/machine_names.h"
+#include "broker/names/staging_topics.h"
+#include "broker/names/state_topics.h"
 #include "broker/parts/queues/scheduled/scheduled.h"
 
 // LISTING, CREATING AND DELETING

@@ -216,9 +216,9 @@ static void answer_merge(struct topic_call *self, json_t *answer) {
         field_text(result, "error", RT_BYTES_LITERAL("The answer of another broker is not valid"));
     for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
         counter_add(own, counters[i], counter_of(answer, counters[i]));
-    if (*broker_json_text_of(answer, "next"))
+    if (*rt_json_text_of(answer, "next"))
         json_object_set(result, "next", json_object_get(answer, "next"));
-    if (*broker_json_text_of(answer, "error"))
+    if (*rt_json_text_of(answer, "error"))
         json_object_set(result, "error", json_object_get(answer, "error"));
     partition_choose(own);
 }

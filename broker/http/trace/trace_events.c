@@ -114,10 +114,10 @@ static json_t *event_json(const struct trace_event *event) {
 static bool is_done(const json_t *events, struct rt_bytes subscription) {
     for (size_t i = json_array_size(events); i--;) {
         const json_t *event = json_array_get(events, i);
-        if (!rt_bytes_equal(rt_bytes_of(broker_json_text_of(event, "subscription")), subscription))
+        if (!rt_bytes_equal(rt_bytes_of(rt_json_text_of(event, "subscription")), subscription))
             continue;
         for (unsigned kind = 1; kind < TRACE_EVENT_END; kind++) {
-            if (strcmp(names[kind], broker_json_text_of(event, "event")) == 0)
+            if (strcmp(names[kind], rt_json_text_of(event, "event")) == 0)
                 return meanings[kind].is_final;
         }
     }
@@ -144,7 +144,7 @@ void trace_history_add(json_t *history, const struct trace_event *event, const c
 
 bool trace_history_has_start(const json_t *history) {
     const json_t *first = json_array_get(json_object_get(history, "events"), 0);
-    const char *name = broker_json_text_of(first, "event");
+    const char *name = rt_json_text_of(first, "event");
     // A check of a half message is an entry that the broker stores itself.
     return strcmp(name, names[TRACE_EVENT_STORED]) == 0 ||
            strcmp(name, names[TRACE_EVENT_CHECKED]) == 0;

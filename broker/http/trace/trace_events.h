@@ -3,8 +3,8 @@
 #ifndef GEMINGA_BROKER_HTTP_TRACE_TRACE_EVENTS_H
 #define GEMINGA_BROKER_HTTP_TRACE_TRACE_EVENTS_H
 
-#include "broker/json.h"
 #include "broker/parts/queues/trace/history_record.h"
+#include "runtime/json/json.h"
 
 json_t *trace_history_json(void);  // without events
 // `only`: events of other subscriptions than this one are left out; NULL: none are.

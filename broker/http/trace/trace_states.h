@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_HTTP_TRACE_TRACE_STATES_H
 #define GEMINGA_BROKER_HTTP_TRACE_TRACE_STATES_H
 
-#include "broker/json.h"
 #include "broker/topic/topic.h"
+#include "runtime/json/json.h"
 
 struct admin_call;
 

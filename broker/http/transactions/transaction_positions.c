@@ -16,7 +16,7 @@ static void ask_next(struct txn_positions *self);
 static void on_answer(struct admin_forward *forward) {
     struct txn_positions *self = rt_container_of(forward, struct txn_positions, forward);
     json_t *answer = NULL;
-    if (admin_forward_is_ok(forward) && !broker_json_parse(forward->peer.body, &answer, NULL))
+    if (admin_forward_is_ok(forward) && !rt_json_parse(forward->peer.body, &answer, NULL))
         json_object_update(self->questions[self->at].into, answer);
     else if (forward->peer.status != 404)
         self->count = 0;

@@ -10,7 +10,7 @@
 #include "broker/http/call/redirect.h"
 #include "broker/http/stats/topic_stats.h"
 #include "broker/http/transactions/transaction_positions.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 
 struct txn_call {
     struct admin_call call;
@@ -322,7 +322,7 @@ static void on_forwarded(struct admin_forward *forward) {
     json_t *answer = NULL;
     if (!admin_forward_is_ok(forward) && forward->peer.status != 404)
         return admin_forward_refuse(forward);
-    if (admin_forward_is_ok(forward) && !broker_json_parse(forward->peer.body, &answer, NULL)) {
+    if (admin_forward_is_ok(forward) && !rt_json_parse(forward->peer.body, &answer, NULL)) {
         char id[24];
         snprintf(id, sizeof(id), "%llu", (unsigned long long)self->id);
         if (json_object_get(answer, "state"))

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/config/config.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/hex.h"

@@ -1,7 +1,7 @@
 #include "broker/listeners/nng/settings.h"
 
 #include "broker/config/config.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/service/listener_keys.h"
 #include "runtime/text/comma_list.h"
 

@@ -10,10 +10,10 @@
 #include "broker/listeners/pulsar/access.h"
 #include "broker/listeners/pulsar/send_latency.h"
 #include "broker/listeners/pulsar/server.h"
-#include "broker/pulsar_codes.h"
 #include "broker/service/attach/attach.h"
 #include "broker/service/tenants/connections.h"
-#include "broker/turns.h"
+#include "broker/types/pulsar_codes.h"
+#include "runtime/accounts/fair_queue.h"
 #include "runtime/hash.h"
 #include "runtime/stream.h"
 
@@ -44,7 +44,7 @@ struct broker_server {
     struct rt_list conns;
     unsigned conn_count;
     struct conn_load *loads;   // uthash by account
-    struct broker_turns jobs;  // by namespace (topic_jobs.h)
+    struct rt_fair_queue jobs;  // by namespace (topic_jobs.h)
     struct rt_timer jobs_timer;
     uint64_t accepted;  // number of connections so far
     struct rt_log_limit log_limit;

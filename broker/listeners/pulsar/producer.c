@@ -8,7 +8,7 @@
 #include "broker/listeners/pulsar/access.h"
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/listeners/pulsar/migrated.h"
-#include "broker/offset_receipts.h"
+#include "broker/types/offset_receipts.h"
 
 // A client may close a producer that is still being created, and gets SUCCESS.
 enum producer_state {

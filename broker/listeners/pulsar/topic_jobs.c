@@ -45,7 +45,7 @@ static void jobs_run(struct rt_timer *timer) {
     bool has_advanced = false;
     server->conn_count++;  // keeps the server until this function ends
     for (int64_t work = TURN_WORK; work > 0 && server->jobs.groups;) {
-        struct broker_turn *turn = broker_turns_next(&server->jobs);
+        struct rt_fair_queue_member *turn = rt_fair_queue_next(&server->jobs);
         has_advanced |= job_run(rt_container_of(turn, struct topic_job, turn), &work);
     }
     if (server->jobs.groups) rt_timer_after(timer, has_advanced ? 0 : WAIT_MS * RT_NS_PER_MS);
@@ -54,7 +54,7 @@ static void jobs_run(struct rt_timer *timer) {
 }
 
 void topic_jobs_init(struct broker_server *server) {
-    broker_turns_init(&server->jobs);
+    rt_fair_queue_init(&server->jobs);
     rt_timer_init(&server->jobs_timer, server->loop, jobs_run, "broker.topic_lists");
 }
 
@@ -70,13 +70,13 @@ void topic_job_start(struct topic_job *job, struct broker_topic_snapshot *snapsh
     struct broker_server *server = job->conn->server;
     job->selection.hides = is_denied;
     if (job->selection.now.snapshot != snapshot) topic_selection_begin(&job->selection, snapshot);
-    broker_turns_join(&server->jobs, &job->turn, snapshot->space);
+    rt_fair_queue_add(&server->jobs, &job->turn, snapshot->space);
     rt_timer_after(&server->jobs_timer, 0);
 }
 
 void topic_job_stop(struct topic_job *job) {
     struct broker_server *server = job->conn->server;
     if (!job->turn.group) return;
-    broker_turns_leave(&server->jobs, &job->turn);
+    rt_fair_queue_remove(&server->jobs, &job->turn);
     if (!server->jobs.groups) rt_timer_cancel(&server->jobs_timer);
 }

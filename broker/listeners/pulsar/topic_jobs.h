@@ -13,7 +13,7 @@ struct topic_job {
     // if the first selection is costly (`is_complete` false). A job is stopped when its connection
     // closes.
     void (*done)(struct topic_job *job, bool is_complete);
-    struct broker_turn turn;  // without a group: it does not run
+    struct rt_fair_queue_member turn;  // without a group: it does not run
 };
 
 void topic_jobs_init(struct broker_server *server);

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
 #include "proto/decimal.h"
 #include "runtime/http/http_route.h"
 
@@ -31,8 +31,8 @@ static void worker_release(struct registry_call *call) {
     server->working = NULL;
     if (server->idle) return rt_defer(server->service->loop, server->idle);
     if (!server->queued.groups) return;
-    struct broker_turn *next = broker_turns_next(&server->queued);
-    broker_turns_leave(&server->queued, next);
+    struct rt_fair_queue_member *next = rt_fair_queue_next(&server->queued);
+    rt_fair_queue_remove(&server->queued, next);
     work_submit(rt_container_of(next, struct registry_call, queued));
 }
 
@@ -42,7 +42,7 @@ void registry_work(struct registry_call *call, registry_step *job, registry_step
     call->then = then;
     if (!server->working || (server->working == call && !server->queued.groups))
         return work_submit(call);
-    broker_turns_join(&server->queued, &call->queued,
+    rt_fair_queue_add(&server->queued, &call->queued,
                       broker_tenant_of(rt_bytes_of(call->store->space)));
     worker_release(call);
 }
@@ -78,7 +78,7 @@ static void on_worked(struct rt_work *work) {
 static void call_end(struct registry_call *call, int status, json_t *answer) {
     call->has_ended = true;
     rt_list_remove(&call->link);
-    broker_turns_leave(&call->server->queued, &call->queued);
+    rt_fair_queue_remove(&call->server->queued, &call->queued);
     broker_deadline_stop(&call->deadline);
     rt_timer_cancel(&call->pause);
     registry_store_leave(&call->wait);
@@ -94,7 +94,7 @@ void registry_answer(struct registry_call *call, json_t *answer) {
 
 json_t *registry_error_json(int code, const char *message) {
     return json_pack("{s:i, s:o}", "error_code", code, "message",
-                     broker_json_text(rt_bytes_of(message)));
+                     rt_json_text(rt_bytes_of(message)));
 }
 
 void registry_refuse(struct registry_call *call, enum registry_error code, const char *format,
@@ -285,10 +285,9 @@ rt_err registry_sources_load(const json_t *sources, struct registry_schema *sche
     for (size_t i = 0; i < json_array_size(sources); i++) {
         const json_t *source = json_array_get(sources, i);
         record = json_array_get(source, 1);
-        items[i] =
-            (struct registry_source){json_string_value(json_array_get(source, 0)),
-                                     rt_bytes_of(broker_json_text_of(record, "schema")), record};
+        items[i] = (struct registry_source){json_string_value(json_array_get(source, 0)),
+                                            rt_bytes_of(rt_json_text_of(record, "schema")), record};
     }
-    return registry_schema_load(schema, registry_format_named(broker_json_text_of(record, "type")),
+    return registry_schema_load(schema, registry_format_named(rt_json_text_of(record, "type")),
                                 items, json_array_size(sources), why);
 }

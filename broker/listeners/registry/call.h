@@ -73,7 +73,7 @@ struct registry_call {
 
     registry_step *run, *job, *then;  // private from here
     struct rt_list link;
-    struct broker_turn queued;
+    struct rt_fair_queue_member queued;
     struct registry_wait wait;
     struct broker_deadline deadline;
     struct rt_work work;

@@ -68,7 +68,7 @@ static json_t *reals_shorten(struct rt_buf *text) {
         }
         rt_buf_append(&out, token);
     }
-    json_t *result = broker_json_text(rt_buf_bytes(&out));
+    json_t *result = rt_json_text(rt_buf_bytes(&out));
     rt_buf_fini(&out);
     return result;
 }
@@ -83,7 +83,7 @@ static const char *part_decode(struct registry_call *call, json_t *message,
     json_t *value = NULL;
     if (call->err) return "Its schema cannot be read.";
     if (added > ANSWER_BYTES_MAX) return "The answer is too large to decode it, too.";
-    if (rt_base64_decode(rt_bytes_of(broker_json_text_of(message, part->bytes)), &bytes) ||
+    if (rt_base64_decode(rt_bytes_of(rt_json_text_of(message, part->bytes)), &bytes) ||
         (json_int_t)bytes.size < registry_int(message, part->size))
         fault = "Only a part of it was asked for.";
     else if (!(value = call->schema.format->decode(
@@ -170,8 +170,7 @@ static void on_reply(void *caller, int status, json_t *answer) {
     if (passed && status == 200)
         passed->done(passed, BROKER_MANAGE_OK, NULL, json_incref(answer));
     else if (passed)
-        passed->done(passed, BROKER_MANAGE_UNAVAILABLE, broker_json_text_of(answer, "message"),
-                     NULL);
+        passed->done(passed, BROKER_MANAGE_UNAVAILABLE, rt_json_text_of(answer, "message"), NULL);
 }
 
 static void on_abandoned(struct broker_operator_call *passed) {

@@ -50,7 +50,7 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
     server->door =
         (struct broker_operator_door){.listener = REGISTRY_LISTENER, .run = registry_operating_run};
     rt_list_init(&server->calls);
-    broker_turns_init(&server->queued);
+    rt_fair_queue_init(&server->queued);
     broker_operator_door_open(&server->door, server->service);
     broker_definitions_register(server->service, &registry_definitions, &server->stores);
     return RT_OK;

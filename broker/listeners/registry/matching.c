@@ -1,7 +1,7 @@
 #include "broker/listeners/registry/matching.h"
 
-#include "broker/json_sorted.h"
 #include "runtime/digest/sha256.h"
+#include "runtime/json/sorted.h"
 
 // DIGESTS
 
@@ -14,15 +14,15 @@ static json_t *digest_of(const struct rt_buf *text) {
     rt_sha256_of(rt_buf_bytes(text), digest);
     for (size_t i = 0; i < GUID_BYTES; i++)
         rt_buf_print(&letters, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", digest[i]);
-    json_t *result = broker_json_text(rt_buf_bytes(&letters));
+    json_t *result = rt_json_text(rt_buf_bytes(&letters));
     rt_buf_fini(&letters);
     return result;
 }
 
 static json_t *reference_describe(const json_t *reference) {
-    return json_pack("[s s I s]", broker_json_text_of(reference, "name"),
-                     broker_json_text_of(reference, "subject"), registry_int(reference, "version"),
-                     broker_json_text_of(reference, "guid"));
+    return json_pack("[s s I s]", rt_json_text_of(reference, "name"),
+                     rt_json_text_of(reference, "subject"), registry_int(reference, "version"),
+                     rt_json_text_of(reference, "guid"));
 }
 
 // Equal schemas have the same guid in all clusters, whatever their ids are.
@@ -32,7 +32,7 @@ static json_t *guid_make(const json_t *record, const struct registry_schema *sch
     size_t i;
     json_array_foreach(json_object_get(record, "references"), i, reference)
         json_array_append_new(head, reference_describe(reference));
-    broker_json_print(head, &text);
+    rt_json_print(head, &text);
     json_decref(head);
     rt_buf_append(&text, rt_buf_bytes(&schema->identity));
     json_t *guid = digest_of(&text);
@@ -49,12 +49,12 @@ static json_t *meaning_make(const json_t *record, const struct registry_schema *
     json_t *references = json_object(), *reference;
     size_t i;
     json_array_foreach(json_object_get(record, "references"), i, reference) {
-        const char *name = broker_json_text_of(reference, "name");
+        const char *name = rt_json_text_of(reference, "name");
         json_t *description = reference_describe(reference);
         json_array_extend(description, json_object_get(references, name));  // a name may repeat
         json_object_set_new(references, name, description);
     }
-    if (json_object_size(references)) broker_json_print_sorted(references, &text);
+    if (json_object_size(references)) rt_json_print_sorted(references, &text);
     schema->format->describe(schema, &meaning);
     rt_buf_print(&meaning.core, " %s", schema->format->name);
     json_t *parts = json_pack("[o o]", digest_of(&meaning.core), digest_of(&text));
@@ -70,7 +70,7 @@ void registry_candidate_identify(struct registry_call *call) {
     json_t *candidate = registry_candidate_of(call);
     struct rt_buf text = {0};
     call->meaning = meaning_make(candidate, &call->schema);
-    broker_json_print(call->meaning, &text);
+    rt_json_print(call->meaning, &text);
     json_object_set_new(candidate, "guid", guid_make(candidate, &call->schema));
     json_object_set_new(candidate, "digest", digest_of(&text));
     rt_buf_fini(&text);
@@ -88,14 +88,14 @@ static json_t *sources_with_text(const struct registry_call *call, const struct 
     json_t *sources = json_copy(call->answer), *record = json_copy((json_t *)learned_record(call));
     const size_t last = json_array_size(sources) - 1;
     json_t *source = json_copy(json_array_get(sources, last));
-    json_object_set_new(record, "schema", broker_json_text(rt_buf_bytes(text)));
+    json_object_set_new(record, "schema", rt_json_text(rt_buf_bytes(text)));
     json_array_set_new(source, 1, record);
     json_array_set_new(sources, last, source);
     return sources;
 }
 
 static void misreading_describe(struct registry_call *call, const struct registry_schema *stored) {
-    struct rt_bytes served = rt_bytes_of(broker_json_text_of(learned_record(call), "schema"));
+    struct rt_bytes served = rt_bytes_of(rt_json_text_of(learned_record(call), "schema"));
     struct rt_buf rendered = {0}, text = {0};
     if (registry_protobuf_is_serialized(served)) {
         registry_protobuf_render(stored, false, &rendered);
@@ -126,13 +126,13 @@ static void stored_describe(struct registry_call *call) {
 
 static void meaning_keep(struct registry_call *call) {
     const json_t *record = learned_record(call);
-    json_object_set_new(call->model->meanings, broker_json_text_of(record, "guid"), call->pending);
+    json_object_set_new(call->model->meanings, rt_json_text_of(record, "guid"), call->pending);
     json_decref(call->answer);
     call->answer = call->pending = NULL;
 }
 
 static const json_t *meaning_of(const struct registry_call *call, const json_t *version) {
-    return json_object_get(call->model->meanings, broker_json_text_of(version, "guid"));
+    return json_object_get(call->model->meanings, rt_json_text_of(version, "guid"));
 }
 
 // Returns true if the meanings of all versions that count are known. Otherwise the step has ended.
@@ -165,7 +165,7 @@ static enum match match_without(size_t part) {
 // records name their message. Any other client writes the indexes of the schema that it sends.
 // The same text thus means two schemas, and only the User-Agent tells which.
 static enum match loosest_match(const struct registry_call *call, struct registry_search search) {
-    const char *text = broker_json_text_of(registry_candidate_of(call), "schema");
+    const char *text = rt_json_text_of(registry_candidate_of(call), "schema");
     if (!search.is_lookup) return LACKS_REFERENCES;
     const bool moves_maps = call->is_of_java && !registry_protobuf_is_serialized(rt_bytes_of(text));
     return moves_maps ? MISREAD : LACKS_OPTIONS;
@@ -174,7 +174,7 @@ static enum match loosest_match(const struct registry_call *call, struct registr
 static bool matches(const struct registry_call *call, const json_t *version, enum match match) {
     if (match == SAME_GUID)
         return registry_has_text(version, "guid",
-                                 broker_json_text_of(registry_candidate_of(call), "guid"));
+                                 rt_json_text_of(registry_candidate_of(call), "guid"));
     const json_t *stored = json_array_get(meaning_of(call, version), match == MISREAD);
     json_t *part;
     size_t i;

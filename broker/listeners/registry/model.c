@@ -56,14 +56,14 @@ static bool has_number(const json_t *record, const char *member) {
 
 static bool names_schema(const json_t *record) {
     return has_number(record, "id") &&
-           strlen(broker_json_text_of(record, "guid")) == REGISTRY_GUID_SIZE;
+           strlen(rt_json_text_of(record, "guid")) == REGISTRY_GUID_SIZE;
 }
 
 static bool is_valid_schema(const json_t *record) {
     const json_t *references = json_object_get(record, "references");
     bool is_valid = names_schema(record) && json_is_array(references) &&
-                    registry_format_named(broker_json_text_of(record, "type")) &&
-                    *broker_json_text_of(record, "schema");
+                    registry_format_named(rt_json_text_of(record, "type")) &&
+                    *rt_json_text_of(record, "schema");
     for (size_t i = 0; is_valid && i < json_array_size(references); i++) {
         const json_t *reference = json_array_get(references, i);
         is_valid = names_schema(reference) && has_number(reference, "version");
@@ -72,16 +72,16 @@ static bool is_valid_schema(const json_t *record) {
 }
 
 struct registry_key registry_key_of(const json_t *record) {
-    const char *kind = broker_json_text_of(record, "kind");
+    const char *kind = rt_json_text_of(record, "kind");
     const char *subject = json_string_value(json_object_get(record, "subject"));
-    const char *level = broker_json_text_of(record, "compatibilityLevel");
+    const char *level = rt_json_text_of(record, "compatibilityLevel");
     struct registry_key key = {""};
     if (registry_int(record, "format") != REGISTRY_RECORD_FORMAT) return key;
     if (strcmp(kind, "schema") == 0 && is_valid_schema(record))
         return schema_key(registry_int(record, "id"));
     if (!subject || strlen(subject) > REGISTRY_SUBJECT_BYTES_MAX) return key;
     if ((strcmp(kind, "config") == 0 && (!*level || registry_level_is_valid(level))) ||
-        (strcmp(kind, "mode") == 0 && registry_mode_is_valid(broker_json_text_of(record, "mode"))))
+        (strcmp(kind, "mode") == 0 && registry_mode_is_valid(rt_json_text_of(record, "mode"))))
         return subject_key(kind, subject);
     if (strcmp(kind, "version") != 0 || !names_schema(record) || !has_number(record, "version"))
         return key;
@@ -147,14 +147,14 @@ static void schema_index(json_t *index, const char *key, json_t *record, bool ad
 }
 
 static void record_index(struct registry_model *model, const char *key, json_t *record, bool adds) {
-    const char *subject = broker_json_text_of(record, "subject");
-    const char *guid = broker_json_text_of(record, "guid");
+    const char *subject = rt_json_text_of(record, "subject");
+    const char *guid = rt_json_text_of(record, "guid");
     const json_int_t id = registry_int(record, "id");
     if (registry_has_text(record, "kind", "schema")) {
         if (adds && id > model->last_id) model->last_id = id;
         if (!adds) json_object_del(model->meanings, guid);
         schema_index(model->guids, guid, record, adds);
-        schema_index(model->digests, broker_json_text_of(record, "digest"), record, adds);
+        schema_index(model->digests, rt_json_text_of(record, "digest"), record, adds);
     }
     if (!registry_has_text(record, "kind", "version")) return;
     const struct registry_key of_schema = schema_key(id);
@@ -180,7 +180,7 @@ void registry_model_update(struct registry_model *model, const char *key, struct
     json_object_del(model->sizes, key);
     json_object_del(model->damaged, key);
     if (!exists) return;
-    if (broker_json_parse(text, &record, NULL) || strcmp(registry_key_of(record).text, key) != 0) {
+    if (rt_json_parse(text, &record, NULL) || strcmp(registry_key_of(record).text, key) != 0) {
         json_decref(record);
         json_object_set_new_nocheck(model->damaged, key, json_true());
         return;
@@ -208,7 +208,7 @@ json_t *registry_schema_by_digest(const struct registry_model *model, const char
 
 json_t *registry_schema_of(const struct registry_model *model, const json_t *user) {
     json_t *schema = registry_schema_by_id(model, registry_int(user, "id"));
-    return registry_has_text(schema, "guid", broker_json_text_of(user, "guid")) ? schema : NULL;
+    return registry_has_text(schema, "guid", rt_json_text_of(user, "guid")) ? schema : NULL;
 }
 
 json_t *registry_uses_of(const struct registry_model *model, json_int_t id) {
@@ -234,13 +234,13 @@ json_t *registry_setting_find(const struct registry_model *model, const char *ki
 
 const char *registry_level_in_force(const struct registry_model *model, const char *subject) {
     const char *level =
-        broker_json_text_of(registry_setting_find(model, "config", subject), "compatibilityLevel");
+        rt_json_text_of(registry_setting_find(model, "config", subject), "compatibilityLevel");
     return *level ? level : *subject ? registry_level_in_force(model, "") : "BACKWARD";
 }
 
 const char *registry_mode_in_force(const struct registry_model *model, const char *subject) {
-    const char *all = broker_json_text_of(registry_setting_find(model, "mode", ""), "mode");
-    const char *own = broker_json_text_of(registry_setting_find(model, "mode", subject), "mode");
+    const char *all = rt_json_text_of(registry_setting_find(model, "mode", ""), "mode");
+    const char *own = rt_json_text_of(registry_setting_find(model, "mode", subject), "mode");
     if (*own && strcmp(all, "READONLY_OVERRIDE") != 0) return own;
     return *all ? all : "READWRITE";
 }
@@ -256,7 +256,7 @@ struct gathering {
 static rt_err sources_gather(struct gathering *self, const char *name, json_t *schema) {
     // Avro's types have their own names, so one schema must not be parsed under two.
     const bool is_avro = registry_has_text(schema, "type", registry_avro.name);
-    json_t *key = json_sprintf("%s%s", broker_json_text_of(schema, "guid"), is_avro ? "" : name);
+    json_t *key = json_sprintf("%s%s", rt_json_text_of(schema, "guid"), is_avro ? "" : name);
     const bool is_new = !json_object_get(self->seen, json_string_value(key));
     json_object_set_new(self->seen, json_string_value(key), key);
     if (!is_new) return RT_OK;
@@ -270,7 +270,7 @@ static rt_err sources_gather(struct gathering *self, const char *name, json_t *s
         if (!target)
             return rt_why_set(self->why, RT_ENOTFOUND, "The referenced schema %d is missing",
                               (int)registry_int(reference, "id"));
-        const rt_err err = sources_gather(self, broker_json_text_of(reference, "name"), target);
+        const rt_err err = sources_gather(self, rt_json_text_of(reference, "name"), target);
         if (err) return err;
     }
     json_array_append_new(self->sources, json_pack("[s O]", name, schema));

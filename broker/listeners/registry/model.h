@@ -3,8 +3,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_REGISTRY_MODEL_H
 #define GEMINGA_BROKER_LISTENERS_REGISTRY_MODEL_H
 
-#include "broker/json.h"
 #include "broker/service/cluster_place.h"
+#include "runtime/json/json.h"
 
 #define REGISTRY_PREFIX "sr."
 
@@ -47,7 +47,7 @@ static inline bool registry_is_deleted(const json_t *version) {
     return json_is_true(json_object_get(version, "deleted"));
 }
 static inline bool registry_has_text(const json_t *record, const char *member, const char *text) {
-    return strcmp(broker_json_text_of(record, member), text) == 0;
+    return strcmp(rt_json_text_of(record, member), text) == 0;
 }
 
 // These return borrowed values, or NULL.

@@ -23,8 +23,8 @@ static void on_reply(void *caller, int status, json_t *answer) {
     struct broker_operator_call *passed = caller;
     if (!passed) return;
     if (status == 200) return passed->done(passed, BROKER_MANAGE_OK, NULL, json_incref(answer));
-    passed->done(passed, broker_manage_error_of_status(status),
-                 broker_json_text_of(answer, "message"), NULL);
+    passed->done(passed, broker_manage_error_of_status(status), rt_json_text_of(answer, "message"),
+                 NULL);
 }
 
 static void call_abandon(struct broker_operator_call *passed) {
@@ -43,9 +43,9 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
         return passed->done(passed, BROKER_MANAGE_UNAVAILABLE, "Permissions cannot be checked now",
                             NULL);
     struct registry_call *call = registry_call_new(asking.server, passed->space);
-    const char *version = broker_json_text_of(passed->arguments, "version");
+    const char *version = rt_json_text_of(passed->arguments, "version");
     call->subject =
-        rt_arena_text(&call->arena, rt_bytes_of(broker_json_text_of(passed->arguments, "subject")));
+        rt_arena_text(&call->arena, rt_bytes_of(rt_json_text_of(passed->arguments, "subject")));
     call->item = rt_arena_text(&call->arena, rt_bytes_of(*version ? version : "latest"));
     call->query = "defaultToGlobal=true";
     call->reply = on_reply;

@@ -1,15 +1,15 @@
 #include "broker/listeners/registry/port.h"
 
 #include "broker/config/config.h"
-#include "broker/json_size.h"
-#include "broker/kafka_names.h"
 #include "broker/listeners/registry/routes.h"
+#include "broker/names/kafka.h"
+#include "broker/names/tenant.h"
 #include "broker/service/audit.h"
-#include "broker/tenant_name.h"
 #include "proto/decimal.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
 #include "runtime/http/http_route.h"
+#include "runtime/json/size.h"
 #include "runtime/utf8.h"
 
 enum { BODY_BYTES_MAX = 1 << 20 };
@@ -71,7 +71,7 @@ static void on_reply(void *caller, int status, json_t *answer) {
     if (json_is_string(answer))
         rt_buf_append(&text, rt_bytes_of(json_string_value(answer)));
     else
-        broker_json_print(answer, &text);
+        rt_json_print(answer, &text);
     if (status == REGISTRY_UNAUTHORIZED)
         rt_http_reply_header(request->http, "WWW-Authenticate", "Basic realm=\"Geminga\"");
     rt_http_reply_header(request->http, "Cache-Control", "no-cache");
@@ -103,8 +103,8 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
                                              request->subject, request->space));
     if (err || request->port->server->idle)
         return request_refuse(request, REGISTRY_UNAVAILABLE, "Permissions cannot be checked now");
-    if (has_body && (broker_json_is_too_large(text) || broker_json_parse(text, &body, &why) ||
-                     !json_is_object(body))) {
+    if (has_body &&
+        (rt_json_is_too_large(text) || rt_json_parse(text, &body, &why) || !json_is_object(body))) {
         json_decref(body);
         return request_refuse(request, REGISTRY_BAD_REQUEST, why.text);
     }

@@ -47,7 +47,7 @@ static json_t *schema_json(const json_t *schema, const json_t *version) {
 }
 
 static bool has_descriptor(const json_t *schema) {
-    return registry_protobuf_is_serialized(rt_bytes_of(broker_json_text_of(schema, "schema")));
+    return registry_protobuf_is_serialized(rt_bytes_of(rt_json_text_of(schema, "schema")));
 }
 
 // Sets `pending` to the form that a Protobuf schema was not registered in.
@@ -56,7 +56,7 @@ static void form_convert(struct registry_call *call) {
     call->err = registry_sources_load(call->sources, &call->schema, &call->why);
     if (call->err) return;
     registry_protobuf_render(&call->schema, !has_descriptor(call->answer), &text);
-    call->pending = broker_json_text(rt_buf_bytes(&text));
+    call->pending = rt_json_text(rt_buf_bytes(&text));
     registry_schema_fini(&call->schema);
     rt_buf_fini(&text);
 }
@@ -216,7 +216,7 @@ static void uses_answer(struct registry_call *call, bool has_versions) {
     if (!schema) return;
     json_t *uses = json_object(), *list = json_array();
     json_object_foreach(registry_uses_of(call->model, registry_int(schema, "id")), key, version) {
-        const char *subject = broker_json_text_of(version, "subject");
+        const char *subject = rt_json_text_of(version, "subject");
         const json_int_t number = registry_int(version, "version");
         if ((with_deleted || !registry_is_deleted(version)) && number > registry_int(uses, subject))
             json_object_set_new(uses, subject, json_integer(number));

@@ -17,9 +17,9 @@ static bool is_empty(const json_t *value) {
 
 static rt_err reference_add(struct registry_call *call, json_t *candidate, const json_t *given,
                             struct rt_why *why) {
-    struct rt_bytes qualified = rt_bytes_of(broker_json_text_of(given, "subject"));
+    struct rt_bytes qualified = rt_bytes_of(rt_json_text_of(given, "subject"));
     rt_bytes_strip(&qualified, ":.:");
-    const char *name = broker_json_text_of(given, "name"), *subject = (const char *)qualified.data;
+    const char *name = rt_json_text_of(given, "name"), *subject = (const char *)qualified.data;
     const json_int_t number = registry_int(given, "version");
     json_t *version = registry_version_find(call->model, subject, number, number != -1);
     if (!*name || strlen(name) > REGISTRY_SUBJECT_BYTES_MAX)
@@ -30,13 +30,13 @@ static rt_err reference_add(struct registry_call *call, json_t *candidate, const
                           "No schema reference found for subject \"%.300s\" and version %d",
                           subject, (int)number);
     if (!registry_has_text(registry_schema_of(call->model, version), "type",
-                           broker_json_text_of(candidate, "type")))
+                           rt_json_text_of(candidate, "type")))
         return rt_why_set(why, RT_EINVAL, "The reference \"%.300s\" has another schemaType", name);
     json_array_append_new(json_object_get(candidate, "references"),
                           json_pack("{s:s, s:s, s:I, s:I, s:s}", "name", name, "subject", subject,
                                     "version", registry_int(version, "version"), "id",
                                     registry_int(version, "id"), "guid",
-                                    broker_json_text_of(version, "guid")));
+                                    rt_json_text_of(version, "guid")));
     return RT_OK;
 }
 
@@ -44,7 +44,7 @@ static rt_err candidate_read(struct registry_call *call, struct rt_why *why) {
     static const char *const unsupported[] = {"metadata", "ruleSet", "schemaTagsToAdd",
                                               "schemaTagsToRemove"};
     const json_t *references = json_object_get(call->body, "references");
-    const char *type = broker_json_text_of(call->body, "schemaType");
+    const char *type = rt_json_text_of(call->body, "schemaType");
     const struct registry_format *format = *type ? registry_format_named(type) : &registry_avro;
     if (!format) return rt_why_set(why, RT_EINVAL, "schemaType must be AVRO, JSON or PROTOBUF");
     for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++) {
@@ -72,9 +72,9 @@ static void candidate_parse(struct registry_call *call) {
     struct rt_buf text = {0};
     call->err = registry_sources_load(call->sources, &call->schema, &call->why);
     if (call->err) return;
-    registry_text_compact(call->schema.format,
-                          rt_bytes_of(broker_json_text_of(candidate, "schema")), &text);
-    json_object_set_new(candidate, "schema", broker_json_text(rt_buf_bytes(&text)));
+    registry_text_compact(call->schema.format, rt_bytes_of(rt_json_text_of(candidate, "schema")),
+                          &text);
+    json_object_set_new(candidate, "schema", rt_json_text(rt_buf_bytes(&text)));
     registry_candidate_identify(call);
     rt_buf_fini(&text);
 }
@@ -110,8 +110,8 @@ static void java_candidate_parse(struct registry_call *call) {
     candidate_parse(call);
     if (!call->err || !registry_has_text(candidate, "type", registry_protobuf.name)) return;
     registry_schema_fini(&call->schema);
-    registry_protobuf_defaults_quote(rt_bytes_of(broker_json_text_of(candidate, "schema")), &text);
-    json_object_set_new(candidate, "schema", broker_json_text(rt_buf_bytes(&text)));
+    registry_protobuf_defaults_quote(rt_bytes_of(rt_json_text_of(candidate, "schema")), &text);
+    json_object_set_new(candidate, "schema", rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
     call->is_repaired = true;
     candidate_parse(call);
@@ -197,9 +197,8 @@ static void test_continue(struct registry_call *call) {
     json_t *answer = json_pack("{s:b}", "is_compatible", !call->err);
     if (registry_asks(call, "verbose"))
         json_object_set_new(answer, "messages",
-                            call->err
-                                ? json_pack("[o]", broker_json_text(rt_bytes_of(call->why.text)))
-                                : json_array());
+                            call->err ? json_pack("[o]", rt_json_text(rt_bytes_of(call->why.text)))
+                                      : json_array());
     registry_answer(call, answer);
 }
 
@@ -273,11 +272,11 @@ static void registration_continue(struct registry_call *call) {
                                "Schema being registered is incompatible with an earlier schema for "
                                "subject \"%s\", details: [%s; the compatibility level is %s]",
                                call->subject, call->why.text, call->level);
-    const char *guid = broker_json_text_of(registry_candidate_of(call), "guid");
+    const char *guid = rt_json_text_of(registry_candidate_of(call), "guid");
     const json_t *known = registry_schema_by_guid(call->model, guid);
     if (!known)
-        known = registry_schema_by_digest(
-            call->model, broker_json_text_of(registry_candidate_of(call), "digest"));
+        known = registry_schema_by_digest(call->model,
+                                          rt_json_text_of(registry_candidate_of(call), "digest"));
     version_store(call,
                   known ? registry_int(known, "id")
                         : registry_id_choose(call->model, guid, call->store->place),
@@ -288,9 +287,9 @@ static const char *deleted_reference_find(const struct registry_call *call) {
     json_t *reference;
     size_t i;
     json_array_foreach(json_object_get(registry_candidate_of(call), "references"), i, reference) {
-        if (!registry_version_find(call->model, broker_json_text_of(reference, "subject"),
+        if (!registry_version_find(call->model, rt_json_text_of(reference, "subject"),
                                    registry_int(reference, "version"), false))
-            return broker_json_text_of(reference, "name");
+            return rt_json_text_of(reference, "name");
     }
     return NULL;
 }

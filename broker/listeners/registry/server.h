@@ -5,8 +5,8 @@
 #include "broker/listeners/registry/store.h"
 #include "broker/service/listener.h"
 #include "broker/service/operator_call.h"
-#include "broker/turns.h"
 #include "runtime/address.h"
+#include "runtime/accounts/fair_queue.h"
 
 #define REGISTRY_LISTENER "registry"
 
@@ -28,7 +28,7 @@ struct registry_server {
     // One call at a time has parsed schemas and uses a worker. The tenants of the others take turns
     // with one job each, and so do the calls of a tenant.
     struct registry_call *working;
-    struct broker_turns queued;
+    struct rt_fair_queue queued;
     struct rt_task *idle;  // set at the stop: deferred when `working` has ended
     struct rt_task stopped, *closed;
 };

@@ -31,7 +31,7 @@ static void setting_delete(struct registry_call *call, const char *kind, json_t 
 
 // A word of the body in capitals.
 static const char *word_read(struct registry_call *call, const char *member) {
-    char *word = rt_arena_print(&call->arena, "%.40s", broker_json_text_of(call->body, member));
+    char *word = rt_arena_print(&call->arena, "%.40s", rt_json_text_of(call->body, member));
     for (char *at = word; *at; at++) {
         if (*at >= 'a' && *at <= 'z') *at = (char)(*at - 'a' + 'A');
     }

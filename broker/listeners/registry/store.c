@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 #define HEAD_KEY REGISTRY_PREFIX "head"
 
@@ -87,7 +87,7 @@ static void on_written(struct broker_folder_write *write, rt_err err) {
 static struct broker_folder_edit edit_of(struct registry_store *self, const char *key,
                                          const json_t *record, bool exists, int32_t version) {
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     const struct broker_folder_edit edit = {.verb = json_is_null(record) ? BROKER_FOLDER_DELETE
                                                     : exists             ? BROKER_FOLDER_REPLACE
                                                                          : BROKER_FOLDER_CREATE,
@@ -134,8 +134,7 @@ void registry_store_write(struct registry_wait *wait, json_t *changes) {
 static void head_read(struct registry_store *self, const struct broker_folder_record *record) {
     json_t *head = NULL;
     self->head_version = record->exists ? record->version : -1;
-    self->head_token =
-        broker_json_parse(record->data, &head, NULL) ? 0 : registry_int(head, "token");
+    self->head_token = rt_json_parse(record->data, &head, NULL) ? 0 : registry_int(head, "token");
     self->has_imported = record->exists && (!self->head_token || json_object_get(head, "imported"));
     json_decref(head);
 }

@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/json_size.h"
 #include "broker/listeners/websocket/session.h"
 #include "broker/service/handles/json_members.h"
 #include "proto/pulsar/pulsar_types.h"
+#include "runtime/json/size.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 #include "runtime/utf8.h"
@@ -171,9 +171,9 @@ int websocket_publish_parse(struct rt_bytes text, struct rt_arena *arena,
                             struct websocket_publish *publish, struct rt_why *why) {
     json_t *object = NULL;
     *publish = (struct websocket_publish){0};
-    if (broker_json_is_too_large(text))
+    if (rt_json_is_too_large(text))
         return refuse(why, WEBSOCKET_BAD_JSON, "The message has more than 100000 JSON values");
-    if (broker_json_parse_content(text, &object, why)) return WEBSOCKET_BAD_JSON;
+    if (rt_json_parse_content(text, &object, why)) return WEBSOCKET_BAD_JSON;
     publish->context = string_of(arena, json_object_get(object, "context"));
     int error = json_is_object(object)
                     ? members_take(object, arena, publish, why)
@@ -204,7 +204,7 @@ rt_err websocket_command_parse(struct rt_bytes text, struct websocket_command *c
     json_t *object = NULL;
     struct rt_why why;
     *command = (struct websocket_command){0};
-    if (broker_json_is_too_large(text) || broker_json_parse(text, &object, &why)) return RT_EINVAL;
+    if (rt_json_is_too_large(text) || rt_json_parse(text, &object, &why)) return RT_EINVAL;
     const json_t *permits = json_object_get(object, "permitMessages");
     bool is_valid =
         json_is_object(object) && (!permits || json_is_null(permits) || json_is_integer(permits));

@@ -2,8 +2,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_WEBSOCKET_MESSAGES_H
 #define GEMINGA_BROKER_LISTENERS_WEBSOCKET_MESSAGES_H
 
-#include "broker/json.h"
 #include "broker/service/handles/message.h"
+#include "runtime/json/json.h"
 
 // A message id is Base64 of an encoded MessageIdData.
 void websocket_id_print(const struct broker_message_id *id, struct rt_buf *out);

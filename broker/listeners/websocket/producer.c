@@ -3,7 +3,7 @@
 #include "broker/listeners/websocket/messages.h"
 #include "broker/listeners/websocket/query.h"
 #include "broker/listeners/websocket/session.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/service/handles/writer.h"
 #include "runtime/machine.h"
 

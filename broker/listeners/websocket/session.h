@@ -6,12 +6,12 @@
 #ifndef GEMINGA_BROKER_LISTENERS_WEBSOCKET_SESSION_H
 #define GEMINGA_BROKER_LISTENERS_WEBSOCKET_SESSION_H
 
-#include "broker/json.h"
 #include "broker/listeners/websocket/websocket.h"
 #include "broker/service/handles/handle.h"
 #include "broker/service/identity/expiry.h"
 #include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
+#include "runtime/json/json.h"
 
 // Error codes of Pulsar's WebSocket API: docs/protocols/pulsar-admin.md, 19.
 enum websocket_error {

@@ -8,12 +8,12 @@
 #ifndef GEMINGA_BROKER_PARTS_COMPACTION_COMPACTION_H
 #define GEMINGA_BROKER_PARTS_COMPACTION_COMPACTION_H
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/compaction/compacted_ledger.h"
 #include "broker/parts/compaction/ownership.h"
 #include "broker/parts/compaction/run.h"
 #include "broker/parts/parts.h"
-#include "broker/pulsar_codes.h"
+#include "broker/types/pulsar_codes.h"
 
 enum broker_compaction_status {
     BROKER_COMPACTION_NOT_RUN,

@@ -1,5 +1,5 @@
+#include "broker/names/internal_clients.h"
 #include "broker/parts/dedup/dedup_table.h"
-#include "broker/own_names.h"
 #include "runtime/text/suffix.h"
 
 #include <assert.h>

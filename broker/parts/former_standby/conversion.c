@@ -1,12 +1,12 @@
 // The row: converts a topic of a former standby namespace before its cursors and features load.
 #include <inttypes.h>
 
-#include "broker/partitions.h"
+#include "broker/names/former_standby.h"
+#include "broker/names/share_groups.h"
 #include "broker/parts/former_standby/namespaces.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/positions/group_state.h"
-#include "broker/share_names.h"
-#include "broker/standby_names.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/cursor.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -149,7 +149,7 @@ static void offsets_plan(struct conversion *self, const struct former_standby_ru
 }
 
 static bool holds_unsent(const struct broker_topic *topic) {
-    return rt_bytes_ends_with(broker_partitions_local(&topic->name), BROKER_UNSENT_SUFFIX);
+    return rt_bytes_ends_with(broker_name_base_local(&topic->name), BROKER_UNSENT_SUFFIX);
 }
 
 // Offsets were equal in both clusters, except in system topics and in TOPIC-unsent.
@@ -217,7 +217,7 @@ static struct tail uncopied_of(const struct managed_ledger *log) {
     struct tail around = {0};
     json_t *record = NULL;
     if (!text.size || managed_ledger_is_shadow(log)) return around;
-    RT_IGNORE(broker_json_parse(text, &record, NULL));  // counts as one damaged tail
+    RT_IGNORE(rt_json_parse(text, &record, NULL));  // counts as one damaged tail
     const json_t *tails = json_object_get(record, "tails");
     for (size_t i = 0; i < (json_is_array(tails) ? json_array_size(tails) : 1); i++) {
         const struct tail tail = tail_of(managed_ledger_spans(log), json_array_get(tails, i));

@@ -1,6 +1,6 @@
 #include "broker/parts/former_standby/namespaces.h"
 
-#include "broker/standby_names.h"
+#include "broker/names/former_standby.h"
 #include "runtime/log.h"
 
 static void next(struct former_standby *self);
@@ -55,14 +55,14 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (has_finished(self, err)) return;
     if (err || !op->data.size) return space_end(self, false);
     space->is_damaged =
-        broker_json_parse(op->data, &record, NULL) != RT_OK || !former_standby_is_valid(record);
+        rt_json_parse(op->data, &record, NULL) != RT_OK || !former_standby_is_valid(record);
     if (space->is_damaged)
         rt_log_error("broker",
                      "a standby record is damaged, so its namespace's topics are not loaded; "
                      "delete it with 'geminga zk delete', and restart the brokers path=%s",
                      self->path);
     else if (former_standby_end(record, self->now_ms, self->is_recovered))
-        broker_json_print(record, &changed);
+        rt_json_print(record, &changed);
     space->rule = former_standby_rule_of(record);
     json_decref(record);
     if (!changed.size) return space_end(self, true);

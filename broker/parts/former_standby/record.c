@@ -62,7 +62,7 @@ static void members_reset(json_t *record) {
 // A cluster whose history went back would have waited for a promotion, so it gets that leap. 0.4
 // takes the epoch from the clock, and may add 2.
 bool former_standby_end(json_t *record, int64_t now_ms, bool is_recovered) {
-    const bool is_on = broker_json_text_of(record, "active")[0] != '\0';
+    const bool is_on = rt_json_text_of(record, "active")[0] != '\0';
     if (!is_on && !is_set(record, "isDraining")) return false;
     const bool went_back = is_on && (is_recovered || is_set(record, "isRestored"));
     const bool is_whole = is_on && !went_back &&

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_PARTS_FORMER_STANDBY_RECORD_H
 #define GEMINGA_BROKER_PARTS_FORMER_STANDBY_RECORD_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // What an ended record means for the offsets of the namespace's topics.
 struct former_standby_rule {

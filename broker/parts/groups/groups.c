@@ -137,7 +137,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     group->is_reading = false;
     if (rt_list_is_empty(&group->topics)) return maybe_free(group);
     if (err == RT_ECANCELED) return record_read(group);  // topics have joined it since
-    if (!err) err = broker_json_parse(op->data, &record, NULL);
+    if (!err) err = rt_json_parse(op->data, &record, NULL);
     // Without a record the group has no limits. After any other error the last ones stay.
     if (!err || err == RT_ENOTFOUND) record_take(group, record);
     json_decref(record);
@@ -236,7 +236,7 @@ static void join(struct broker_topic *topic, const char *name) {
 static json_t *name_read(struct rt_bytes record, const char *member) {
     json_t *all = NULL;
     if (!record.size || !memmem(record.data, record.size, member, strlen(member))) return NULL;
-    RT_IGNORE(broker_json_parse(record, &all, NULL));
+    RT_IGNORE(rt_json_parse(record, &all, NULL));
     json_t *name = json_incref(json_object_get(all, member));
     json_decref(all);
     if (json_string_length(name)) return name;

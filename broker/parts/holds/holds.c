@@ -1,6 +1,6 @@
 #include "broker/parts/holds/holds.h"
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/topic.h"
 #include "proto/mqtt/names.h"
 #include "proto/pulsar/metadata_fields.h"

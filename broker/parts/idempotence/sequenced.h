@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_PARTS_IDEMPOTENCE_SEQUENCED_H
 #define GEMINGA_BROKER_PARTS_IDEMPOTENCE_SEQUENCED_H
 
-#include "broker/messaging.h"
+#include "broker/types/messaging.h"
 
 enum broker_sequence_verdict {
     BROKER_SEQUENCE_NEXT,       // it is stored, unless something else speaks against it

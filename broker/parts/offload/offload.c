@@ -4,14 +4,14 @@
 #include <string.h>
 
 #include "broker/catalog/topic_policies/topic_policies.h"
-#include "broker/storage/log/intent.h"
-#include "broker/storage/offload/credentials.h"
 #include "broker/parts/offload/pressure.h"
 #include "broker/parts/offload/rules.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/storage/log/intent.h"
 #include "broker/storage/log/loading_reads.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/pages/rows.h"
+#include "broker/storage/offload/credentials.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/custody_walk.h"
 #include "broker/storage/offload/identities.h"
@@ -352,14 +352,14 @@ static json_t *overrides(const struct broker_offload *self) {
     json_t *record = NULL;
     if (managed_ledger_is_shadow(topic->log)) return json_incref(self->source_policies);
     // Reading the topic's policies has logged an error.
-    if (topic->overrides && broker_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
+    if (topic->overrides && rt_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
         return NULL;
     return record;
 }
 
 static void intents_equip(const struct broker_topic *topic, const json_t *policy) {
     struct rt_buf text = {0};
-    if (offload_policy_has_credentials(policy)) broker_json_print(policy, &text);
+    if (offload_policy_has_credentials(policy)) rt_json_print(policy, &text);
     managed_intent_policy_set(topic->log, rt_buf_bytes(&text));
     rt_buf_fini(&text);
 }
@@ -368,7 +368,7 @@ static void settings_take(struct broker_offload *self, struct rt_bytes space_rec
     struct broker_topic *topic = self->part.topic;
     struct rt_buf full = {0};
     json_t *own = overrides(self), *record = NULL;
-    if (broker_json_parse(space_record, &record, NULL)) record = NULL;
+    if (rt_json_parse(space_record, &record, NULL)) record = NULL;
     json_t *policy = broker_offload_policy_complete(topic, json_object_get(own, "offloadPolicies"));
     const struct offload_layers layers = {
         .topic = policy, .space = record, .tenant = owner_name(topic, &full).tenant};
@@ -430,8 +430,7 @@ static void on_source_policies(struct topic_policies_ask *ask, rt_err err) {
     struct source_reading *reading = rt_container_of(ask, struct source_reading, ask);
     struct broker_offload *self = reading->self;
     json_t *record = NULL;
-    if (!err && ask->record.size)
-        err = broker_json_parse(rt_buf_bytes(&ask->record), &record, NULL);
+    if (!err && ask->record.size) err = rt_json_parse(rt_buf_bytes(&ask->record), &record, NULL);
     rt_buf_fini(&ask->record);
     rt_free(reading);
     if (self) self->source_reading = NULL;

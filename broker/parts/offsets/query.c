@@ -1,6 +1,5 @@
 // Answers the questions of question.h.
 #include "broker/config/log_origin.h"
-#include "broker/expansion_limit.h"
 #include "broker/forms/records.h"
 #include "broker/parts/offsets/paged.h"
 #include "broker/parts/offsets/record.h"
@@ -10,6 +9,7 @@
 #include "broker/storage/log/managed_proof.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/search.h"
+#include "broker/types/expansion_limit.h"
 
 // A search is given up when its client has done so, or the repeated ones would pile up.
 enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };

@@ -1,10 +1,10 @@
-// The cluster's recovery record (broker/recovery.h) on each loop.
+// The cluster's recovery record (broker/records/recovery.h) on each loop.
 //
 // Loop: the topics'.
 #ifndef GEMINGA_BROKER_PARTS_RECOVERY_RECOVERY_H
 #define GEMINGA_BROKER_PARTS_RECOVERY_RECOVERY_H
 
-#include "broker/recovery.h"
+#include "broker/records/recovery.h"
 
 struct broker_topics;
 

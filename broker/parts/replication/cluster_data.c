@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "broker/auth/own_login.h"
-#include "broker/json.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
+#include "runtime/json/json.h"
 #include "runtime/tls/tls_trust.h"
 
 // Returns a text of the record in the arena; NULL: absent or empty.
@@ -104,7 +104,7 @@ rt_err replication_cluster_data_read(struct rt_bytes record, const struct broker
                                      struct rt_why *why) {
     json_t *parsed = NULL;
     *data = (struct replication_cluster_data){0};
-    rt_err err = broker_json_parse(record, &parsed, why);
+    rt_err err = rt_json_parse(record, &parsed, why);
     if (err) return rt_why_prefix(why, err, "its record is damaged");
     bool prefers_tls = json_is_true(json_object_get(parsed, "brokerClientTlsEnabled")) ||
                        (config && config->client_tls);
@@ -136,7 +136,7 @@ rt_err replication_cluster_data_own(const char *url, const char *url_tls,
     struct rt_buf record = {0};
     json_t *urls =
         json_pack("{s:s*, s:s*}", "brokerServiceUrl", url, "brokerServiceUrlTls", url_tls);
-    broker_json_print(urls, &record);
+    rt_json_print(urls, &record);
     json_decref(urls);
     rt_err err = replication_cluster_data_read(rt_buf_bytes(&record), config, arena, data, why);
     replication_cluster_data_log_in(data, config, arena);

@@ -51,8 +51,7 @@ static void on_answer(struct replication_web_request *request) {
     struct feed_starts *self = rt_container_of(request, struct feed_starts, request);
     json_t *stats = NULL;
     if (request->status == 200)
-        RT_IGNORE(
-            broker_json_parse(rt_buf_bytes(&request->answer), &stats, NULL));  // it is repeated
+        RT_IGNORE(rt_json_parse(rt_buf_bytes(&request->answer), &stats, NULL));  // it is repeated
     json_t *start = start_of(stats, self->queue_id);
     if (json_is_integer(start)) {
         json_object_set_nocheck(self->known, (const char *)self->key.data, start);

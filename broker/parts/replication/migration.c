@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "broker/json.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/replication.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 
 enum { RETRY_S = 5 };
@@ -37,7 +37,7 @@ static bool space_moves(const struct broker_topic *topic) {
     struct rt_bytes space = broker_name_namespace(name);
     struct rt_bytes data = broker_namespace_record(&topic->topics->spaces, space);
     json_t *record = NULL;
-    if (!data.size || broker_json_parse(data, &record, NULL)) return false;
+    if (!data.size || rt_json_parse(data, &record, NULL)) return false;
     const json_t *clusters = json_object_get(record, "migratedFrom");
     const char *cluster = topic->topics->spaces.cluster;
     bool is_migrated = json_is_true(json_object_get(clusters, cluster));
@@ -143,7 +143,7 @@ static void text_take(const json_t *urls, const char *name, struct rt_buf *text)
 
 static void record_take(struct migration *self, struct rt_bytes data) {
     json_t *record = NULL;
-    if (data.size && broker_json_parse(data, &record, NULL)) {
+    if (data.size && rt_json_parse(data, &record, NULL)) {
         rt_log_error("broker", "the record that says whether the cluster migrates is damaged");
         return;
     }

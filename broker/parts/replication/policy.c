@@ -26,9 +26,9 @@ static void rate_read(const json_t *rate, struct broker_rate_limit *limit) {
 void replication_policy_read(struct rt_bytes space, struct rt_bytes topic, const char *local,
                              struct replication_policy *policy) {
     json_t *of_space = NULL, *of_topic = NULL;
-    bool is_damaged = topic.size && broker_json_parse(topic, &of_topic, NULL);
+    bool is_damaged = topic.size && rt_json_parse(topic, &of_topic, NULL);
     // A damaged record of the namespace has no list.
-    if (space.size) RT_IGNORE(broker_json_parse(space, &of_space, NULL));
+    if (space.size) RT_IGNORE(rt_json_parse(space, &of_space, NULL));
     policy->clusters = array_of(of_topic, "replicationClusters");
     if (!policy->clusters && !is_damaged)
         policy->clusters = array_of(of_space, "replication_clusters");
@@ -54,7 +54,7 @@ bool replication_policy_has(const struct replication_policy *policy, const char 
 
 bool replication_tenant_allows(struct rt_bytes tenant, const char *cluster) {
     json_t *record = NULL;
-    if (broker_json_parse(tenant, &record, NULL)) return false;
+    if (rt_json_parse(tenant, &record, NULL)) return false;
     const struct replication_policy allowed = {.clusters =
                                                    json_object_get(record, "allowedClusters")};
     bool allows = replication_policy_has(&allowed, cluster);

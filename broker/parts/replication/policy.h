@@ -3,8 +3,8 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POLICY_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POLICY_H
 
-#include "broker/json.h"
-#include "broker/settings.h"
+#include "broker/types/topic_settings.h"
+#include "runtime/json/json.h"
 
 struct replication_policy {
     json_t *clusters;  // names, usually with the local cluster; NULL: none. The caller frees it.

@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/definition.h"
-#include "broker/partitions.h"
 #include "broker/parts/parts.h"
+#include "broker/records/definition.h"
+#include "broker/records/partitions.h"
+#include "broker/records/topic_identity.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
-#include "broker/topic_identity.h"
 #include "runtime/log.h"
 
 static void end(struct replication_remote_topic *self, const char *why) {
@@ -27,7 +27,7 @@ static void path_print(const struct replication_remote_topic *self, struct rt_bu
     rt_buf_print(path, "/admin/v2/%spersistent/%.*s/%.*s/", name->is_persistent ? "" : "non-",
                  (int)name->tenant.size, (const char *)name->tenant.data, (int)name->space.size,
                  (const char *)name->space.data);
-    broker_name_encode(self->partitions ? broker_partitions_local(name) : name->local, path);
+    broker_name_encode(self->partitions ? broker_name_base_local(name) : name->local, path);
 }
 
 static void on_answer(struct replication_web_request *request);
@@ -55,7 +55,7 @@ static void creation_print(const struct replication_remote_topic *self, struct r
     if (self->partitions)
         value =
             json_pack("{sI so}", "partitions", (json_int_t)self->partitions, "properties", value);
-    broker_json_print(value, body);
+    rt_json_print(value, body);
     json_decref(value);
     json_decref(all);
 }
@@ -65,7 +65,7 @@ static void body_print(const struct replication_remote_topic *self, struct rt_bu
         creation_print(self, body);
     } else if (self->step == TOPIC_CONFIGURING) {
         json_t *configs = configs_of(self);
-        broker_json_print(configs, body);
+        rt_json_print(configs, body);
         json_decref(configs);
     } else if (self->partitions && (self->step == TOPIC_CREATING || self->step == TOPIC_GROWING)) {
         rt_buf_print(body, "%u", self->partitions);
@@ -115,8 +115,8 @@ static void refused(struct replication_remote_topic *self) {
         [TOPIC_READING_CONFIGS] = "read properties", [TOPIC_CONFIGURING] = "set properties"};
     int status = self->request.status;
     json_t *answer = NULL;
-    RT_IGNORE(broker_json_parse(rt_buf_bytes(&self->request.answer), &answer,
-                                NULL));  // then it has no reason
+    RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &answer,
+                            NULL));  // then it has no reason
     const char *reason = json_string_value(json_object_get(answer, "reason"));
     if (self->request.lacks_token)
         snprintf(self->why, sizeof(self->why), "there is no token for it; the log says why");
@@ -148,8 +148,8 @@ static void configs_check(struct replication_remote_topic *self) {
 // The retention is passed on once, so that two clusters may differ afterwards.
 static void configs_compare(struct replication_remote_topic *self) {
     json_t *theirs = NULL;
-    RT_IGNORE(broker_json_parse(rt_buf_bytes(&self->request.answer), &theirs,
-                                NULL));  // Apache's brokers send no body for no properties
+    RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &theirs,
+                            NULL));  // Apache's brokers send no body for no properties
     bool is_marked = broker_log_is_marked(broker_log_json_property, theirs);
     json_decref(theirs);
     if (is_marked) return end(self, NULL);
@@ -182,8 +182,7 @@ static void identities_compare(struct replication_remote_topic *self) {
     json_t *answer = NULL;
     if (!status || status >= 500) return refused(self);
     if (status == 200)
-        RT_IGNORE(
-            broker_json_parse(rt_buf_bytes(&self->request.answer), &answer, NULL));  // as above
+        RT_IGNORE(rt_json_parse(rt_buf_bytes(&self->request.answer), &answer, NULL));  // as above
     const json_t *theirs = json_object_get(answer, "topic");
     bool is_deleted = broker_deletion_covers(json_object_get(answer, "deletion"), self->identity);
     bool is_successor = json_is_true(json_object_get(answer, "followsDeletions")) &&
@@ -251,7 +250,7 @@ static void deletion_read(struct replication_remote_topic *self, json_t *propert
         broker_topic_identity(properties, self->record.made_ms, topic->topics->spaces.cluster);
     json_decref(properties);
     broker_definition_path(broker_name_namespace(&topic->name), BROKER_KIND_DELETIONS,
-                           rt_arena_text(&self->arena, broker_partitions_local(&topic->name)),
+                           rt_arena_text(&self->arena, broker_name_base_local(&topic->name)),
                            &path);
     self->is_asking = true;
     meta_record_read(topic->topics->storage->context.records, &self->record, rt_buf_bytes(&path),

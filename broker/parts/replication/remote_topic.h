@@ -3,7 +3,8 @@
 //
 // The readers of a topic with offsets have no cursors, so the other cluster is told to keep its
 // messages. A topic that is created there also gets the configs. A topic that was deleted for all
-// clusters (broker/topic_identity.h) is not created again, and gets no messages of its successor.
+// clusters (broker/records/topic_identity.h) is not created again, and gets no messages of its
+// successor.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REMOTE_TOPIC_H

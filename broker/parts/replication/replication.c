@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"

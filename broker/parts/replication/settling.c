@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "broker/json.h"
 #include "broker/parts/clock.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
+#include "runtime/json/json.h"
 
 enum {
     PATIENCE_MS = 3000,
@@ -114,7 +114,7 @@ static void on_answer(struct replication_web_request *request) {
     struct question *self = rt_container_of(request, struct question, request);
     json_t *stats = NULL;
     bool is_read = request->status == 200 &&
-                   !broker_json_parse(rt_buf_bytes(&request->answer), &stats, NULL) &&
+                   !rt_json_parse(rt_buf_bytes(&request->answer), &stats, NULL) &&
                    (self->has_looked || position_read(stats, "lastConfirmedEntry", &self->end));
     bool is_settled = is_read && has_sent_all(self, stats);
     json_decref(stats);

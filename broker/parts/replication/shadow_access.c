@@ -1,7 +1,7 @@
 #include "broker/parts/replication/shadow_access.h"
 
 #include "broker/auth/tables/tables.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/shadow_record.h"
 #include "runtime/log.h"
 
@@ -157,7 +157,7 @@ static void retry_fire(struct rt_timer *timer) {
 static void on_whole(struct meta_record_op *op, rt_err err) {
     struct access *self = rt_container_of(op, struct access, record);
     json_t *record = NULL;
-    if (!err) err = broker_json_parse(op->data, &record, NULL);
+    if (!err) err = rt_json_parse(op->data, &record, NULL);
     const char *role = json_string_value(
         json_object_get(json_object_get(record, "properties"), BROKER_SHADOW_ROLE));
     if (role) self->role = rt_strdup(role);

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/shadow_record.h"
 #include "broker/topic/delivery.h"
 #include "runtime/log.h"

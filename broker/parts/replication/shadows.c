@@ -105,7 +105,7 @@ static void shadows_configure(struct broker_topic *topic) {
         part = &self->part;
         broker_part_add(topic, part, &broker_part_shadows);
     }
-    if (topic->overrides && broker_json_parse(rt_buf_bytes(topic->overrides), &policies, NULL))
+    if (topic->overrides && rt_json_parse(rt_buf_bytes(topic->overrides), &policies, NULL))
         return;  // a damaged record says nothing about shadow topics
     list_follow(shadows_of(part), json_object_get(policies, "shadowTopics"));
     json_decref(policies);

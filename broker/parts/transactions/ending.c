@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/machine_names.h"
+#include "broker/names/state_topics.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/ends.h"

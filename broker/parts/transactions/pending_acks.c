@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/transactions/ack_leftovers.h"
 #include "broker/parts/transactions/ack_trimming.h"

@@ -1,8 +1,8 @@
 #include "broker/parts/trends/audience.h"
 
-#include "broker/half_names.h"
-#include "broker/mirror_names.h"
-#include "broker/share_names.h"
+#include "broker/names/mirrors.h"
+#include "broker/names/share_groups.h"
+#include "broker/names/staging_topics.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/sampled.h"

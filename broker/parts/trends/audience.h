@@ -23,7 +23,7 @@ static inline bool broker_audience_is_of_kafka(enum broker_audience audience) {
     return audience == BROKER_AUDIENCE_KAFKA_GROUP || audience == BROKER_AUDIENCE_SHARE_GROUP;
 }
 
-// Whether its members lease single messages (broker/share_names.h).
+// Whether its members lease single messages (broker/names/share_groups.h).
 static inline bool broker_audience_leases(enum broker_audience audience) {
     return audience == BROKER_AUDIENCE_SHARE_GROUP || audience == BROKER_AUDIENCE_POP_GROUP;
 }

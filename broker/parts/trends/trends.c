@@ -1,10 +1,10 @@
 #include "broker/parts/trends/trends.h"
 
-#include "broker/partitions.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/trends/audience.h"
 #include "broker/parts/trends/stalls.h"
 #include "broker/parts/trends/waiting.h"
+#include "broker/records/partitions.h"
 #include "broker/topic/sampled.h"
 
 enum {
@@ -38,7 +38,7 @@ static uint32_t step_at(const struct trends *self, uint64_t now_ns) {
 }
 
 struct rt_bytes broker_trend_name(const struct broker_name *topic) {
-    size_t suffix = topic->local.size - broker_partitions_local(topic).size;
+    size_t suffix = topic->local.size - broker_name_base_local(topic).size;
     return RT_BYTES(topic->full.data, topic->full.size - suffix);
 }
 

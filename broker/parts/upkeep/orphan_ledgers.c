@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/upkeep/orphans.h"
 #include "proto/pulsar/schema_records.h"
 #include "proto/zookeeper/zookeeper_path.h"

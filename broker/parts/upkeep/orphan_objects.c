@@ -2,12 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/json.h"
 #include "broker/parts/upkeep/orphans.h"
 #include "broker/storage/log/intent.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/routes.h"
 #include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 
 enum { EXPIRY_DAYS = 30, DAY_MS = 24 * 3600 * 1000 };
@@ -150,8 +150,8 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     json_t *record = NULL, *policy = NULL;
     if (self->closed) return sweep->go_on(self);
     sweep->lacks_namespace = err == RT_ENOTFOUND;
-    if (err || broker_json_parse(op->data, &record, NULL)) record = NULL;
-    if (broker_json_parse(sweep->policy, &policy, NULL)) policy = NULL;
+    if (err || rt_json_parse(op->data, &record, NULL)) record = NULL;
+    if (rt_json_parse(sweep->policy, &policy, NULL)) policy = NULL;
     const char *tenant = sweep->topic_path + strlen(BROKER_TOPICS_ROOT "/");
     const struct offload_layers layers = {
         .topic = policy, .space = record, .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};

@@ -5,10 +5,10 @@
 
 #include "bookie/client/registry.h"
 #include "bookie/client/space.h"
+#include "broker/names/tenant.h"
 #include "broker/storage/log/intent.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/routes.h"
-#include "broker/tenant_name.h"
 #include "broker/topic/deleted/keeping.h"
 #include "runtime/log.h"
 
@@ -57,7 +57,7 @@ static void objects_erase(struct broker_purge *self) {
     const struct offload_layers layers = {
         .topic = json_object_get(json_object_get(self->kept, "policies"), "offloadPolicies"),
         .space = json_object_get(self->kept, "space"),
-        .tenant = broker_tenant_of(rt_bytes_of(broker_json_text_of(self->kept, "name")))};
+        .tenant = broker_tenant_of(rt_bytes_of(rt_json_text_of(self->kept, "name")))};
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *row = &info->ledgers[i];
         const struct managed_source_kind *tiered = managed_source_tiered(self->context, row);
@@ -76,8 +76,7 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
     if (self->log.ledger_count || self->log.record.info.ledger_count)
-        rt_log_info("broker", "purged a deleted topic log=%s",
-                    broker_json_text_of(self->kept, "name"));
+        rt_log_info("broker", "purged a deleted topic log=%s", rt_json_text_of(self->kept, "name"));
     objects_erase(self);
     ledger_next(&self->op, RT_OK);
 }
@@ -90,7 +89,7 @@ static void record_remove(struct meta_record_op *op, rt_err err) {
 }
 
 static void intent_store(struct broker_purge *self) {
-    const struct rt_bytes name = rt_bytes_of(broker_json_text_of(self->kept, "name"));
+    const struct rt_bytes name = rt_bytes_of(rt_json_text_of(self->kept, "name"));
     const struct proto_ml_property record = {rt_bytes_of(MANAGED_INTENT_RECORD),
                                              rt_bytes_of(broker_record_path(name, &self->arena))};
     const struct proto_ml_info intent = {.ledgers = self->log.record.info.ledgers,
@@ -116,7 +115,7 @@ static void on_kept(struct meta_record_op *op, rt_err err) {
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
     self->removal = (struct meta_record_arguments){
         .verb = META_RECORD_DELETE, .path = rt_bytes_of(self->path), .version = op->version};
-    if (broker_json_parse(op->data, &self->kept, NULL) ||
+    if (rt_json_parse(op->data, &self->kept, NULL) ||
         broker_kept_log_read(self->kept, &self->arena, &self->log))
         self->log.ledger_count = self->log.record.info.ledger_count = 0;
     if (broker_kept_has_objects(&self->log.record.info, false)) return intent_store(self);

@@ -1,10 +1,10 @@
 #include "broker/parts/upkeep/tenant_storage.h"
 
-#include "broker/machine_names.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/state_topics.h"
+#include "broker/names/tenant.h"
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
-#include "broker/tenant_name.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/accounts/quota.h"
 

@@ -1,8 +1,8 @@
 #include "broker/parts/upkeep/topic_records.h"
 
 #include "broker/catalog/schemas/schemas.h"
-#include "broker/json.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 
 enum { WRITES_MAX = 100 };  // of a namespace's record that others change, too
@@ -51,16 +51,16 @@ static void record_read(struct visit *self, struct rt_bytes path, meta_record_do
 // Fills `changed` from the record that was read. RT_ENOTFOUND: nothing is granted on the topic.
 static rt_err grants_remove(struct visit *self) {
     const struct broker_name *name = &self->topic->name;
-    const size_t size = name->full.size - name->local.size + broker_partitions_local(name).size;
+    const size_t size = name->full.size - name->local.size + broker_name_base_local(name).size;
     json_t *record = NULL;
-    rt_err err = broker_json_parse(self->op.data, &record, NULL);
+    rt_err err = rt_json_parse(self->op.data, &record, NULL);
     if (err) return RT_ECORRUPT;
     json_t *granted = json_object_get(json_object_get(record, "auth_policies"), "destination_auth");
     if (json_object_deln(granted, self->topic->full, size) != 0 &&
         json_object_del(granted, self->topic->full) != 0)
         err = RT_ENOTFOUND;
     rt_buf_clear(&self->changed);
-    if (!err) broker_json_print(record, &self->changed);
+    if (!err) rt_json_print(record, &self->changed);
     json_decref(record);
     return err;
 }

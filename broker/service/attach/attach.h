@@ -2,13 +2,13 @@
 // topic to a producer or consumer of it: the service checks the permission, loads the topic, checks
 // the schema, finds the start position and asks for admission.
 //
-// Loop: the topic's (broker/shards.h). The topic has to be one of this broker; otherwise the
-// refusal is BROKER_REASON_NOT_READY.
+// Loop: the topic's (broker/types/topic_loop.h). The topic has to be one of this broker; otherwise
+// the refusal is BROKER_REASON_NOT_READY.
 #ifndef GEMINGA_BROKER_SERVICE_ATTACH_ATTACH_H
 #define GEMINGA_BROKER_SERVICE_ATTACH_ATTACH_H
 
-#include "broker/messaging.h"
-#include "broker/refusal.h"
+#include "broker/types/messaging.h"
+#include "broker/types/refusal.h"
 #include "proto/pulsar/pulsar.h"
 
 struct broker_principal;

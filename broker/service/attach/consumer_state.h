@@ -23,7 +23,7 @@ struct consumer_joining {
     uint64_t begin;  // the ordinal of the first entry within rollback_s; 0: not searched yet
     struct broker_search search;
     struct subscription_properties properties;
-    struct rt_buf backlog_of;  // broker/backlog_reader.h; empty: none
+    struct rt_buf backlog_of;  // broker/types/backlog_reader.h; empty: none
     bool has_created;          // the subscription did not exist when the consumer asked for it
     struct rt_list link;       // in `challengers` of the consumer that it conflicts with
     attachment_fn *retry;      // runs when that consumer has left

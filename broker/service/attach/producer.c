@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
-#include "broker/offset_receipts.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/groups/groups.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/shared/mover.h"
@@ -17,6 +16,7 @@
 #include "broker/service/attach/replicator_name.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/unclaimed.h"
+#include "broker/types/offset_receipts.h"
 
 enum { PROPERTIES_SIZE_MAX = 64 << 10 };  // or maxConsumerMetadataSize, if that is larger
 enum { FIRST_PAUSE_MAX_MS = 5000 };       // well below the time-outs of clients

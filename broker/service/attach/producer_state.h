@@ -17,7 +17,7 @@ struct service_producer {
     uint8_t schema_version[BROKER_SCHEMA_VERSION_SIZE];
     uint8_t schema_version_size;  // 0: it has no schema
     bool skips_schema, names_sources, awaits_new_owner, is_kafka;
-    bool has_offset_receipts;    // broker/offset_receipts.h
+    bool has_offset_receipts;  // broker/types/offset_receipts.h
 };
 
 // producer.c

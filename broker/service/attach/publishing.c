@@ -5,7 +5,7 @@
 #include "broker/auth/origin_notes.h"
 #include "broker/forms/amqp_envelope.h"
 #include "broker/forms/produced.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/service/attach/producer_state.h"

@@ -2,7 +2,7 @@
 
 #include "broker/catalog/schemas/compatibility.h"
 #include "broker/config/config.h"
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/service/identity.h"
 
 struct broker_schemas schema_registry_of(const struct broker_service *service) {

@@ -5,9 +5,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_ATTACH_SCHEMAS_H
 #define GEMINGA_BROKER_SERVICE_ATTACH_SCHEMAS_H
 
-#include "broker/names.h"
-#include "broker/schema.h"
+#include "broker/names/topic.h"
 #include "broker/service/attach/attach.h"
+#include "broker/types/schema.h"
 
 // The results are valid during `answered`.
 struct service_schema_request {

@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/backlog_reader.h"
 #include "broker/config/config.h"
 #include "broker/forms/version.h"
-#include "broker/half_names.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/queues/filters/filters.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/topic/limits.h"
+#include "broker/types/backlog_reader.h"
 
 // A consumer of Key_Shared without ranges has RING_POINTS on the hash ring.
 enum { RANGES_MAX = 10000, RING_POINTS = 100 };

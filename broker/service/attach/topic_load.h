@@ -6,7 +6,7 @@
 #define GEMINGA_BROKER_SERVICE_ATTACH_TOPIC_LOAD_H
 
 #include "broker/service/service.h"
-#include "broker/settings.h"
+#include "broker/types/topic_settings.h"
 
 struct service_topic_load {
     // Called once, in a later turn; it may free the struct. Results are valid during the call.

@@ -2,9 +2,9 @@
 
 #include <assert.h>
 
+#include "broker/names/tenant.h"
 #include "broker/service/documents/folder.h"
 #include "broker/storage/log/origin.h"
-#include "broker/tenant_name.h"
 #include "broker/topic/topic.h"
 #include "runtime/accounts/quota.h"
 #include "runtime/exact_slab.h"

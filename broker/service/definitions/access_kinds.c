@@ -85,7 +85,7 @@ static void on_synced(struct broker_tables_sync *sync) {
     const struct broker_entry *entry = NULL;
     rt_err err = broker_tables_find(self->tables, self->edit.kind, self->edit.space,
                                     rt_bytes_of(self->lane->key), &entry);
-    if (!err) err = broker_json_parse(entry->text, &self->lane->value, NULL);
+    if (!err) err = rt_json_parse(entry->text, &self->lane->value, NULL);
     if (err == RT_ENOTFOUND) err = RT_OK;
     if (!err && self->edit.kind == BROKER_TABLE_USERS) return user_read_end(self);
     broker_definition_done(self->lane, err, NULL);

@@ -11,7 +11,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_DEFINITIONS_DEFINITIONS_H
 #define GEMINGA_BROKER_SERVICE_DEFINITIONS_DEFINITIONS_H
 
-#include "broker/definition.h"
+#include "broker/records/definition.h"
 #include "broker/service/service.h"
 
 // KINDS

@@ -13,7 +13,7 @@ struct taking {
 };
 
 static bool is_listed(const struct taking *self) {
-    return broker_json_has_text(self->space->clusters, self->intake->cluster);
+    return rt_json_has_text(self->space->clusters, self->intake->cluster);
 }
 
 // A kind that this broker lacks is stored: the keeper or a third cluster may have it.

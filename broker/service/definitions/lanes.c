@@ -78,7 +78,7 @@ static void failure_keep(struct lane *self, const char *why) {
     if (why && !former_why && rt_log_allows(&self->face.service->log_limit, "broker"))
         rt_log_warn("broker", "a definition is not replicated namespace=%s kind=%s key=%s why=%s",
                     self->face.space, self->kind->name, self->key, why);
-    json_t *reason = why ? broker_json_text(rt_bytes_of(why)) : json_null();
+    json_t *reason = why ? rt_json_text(rt_bytes_of(why)) : json_null();
     json_object_set_new(self->failed, self->key, json_pack("[o b]", reason, self->is_explicit));
     retry_later(self);
 }

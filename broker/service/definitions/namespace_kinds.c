@@ -59,7 +59,7 @@ static void differences_report(struct view *self, json_t *some, const json_t *ot
 static void on_changed(void *owner, const struct meta_record_op *op) {
     struct view *self = owner;
     json_t *record = NULL;
-    if (!op || broker_json_parse(op->data, &record, NULL)) return;
+    if (!op || rt_json_parse(op->data, &record, NULL)) return;
     json_t *flat = self->layout->flatten(record);
     self->is_outdated = true;
     differences_report(self, flat, self->reported);
@@ -226,7 +226,7 @@ static void lists_flatten(json_t *lists, const char *member, const char *topic, 
         for (size_t i = 0; i < json_array_size(list); i++) {
             json_t *key = json_pack("[s s* s O]", member, topic, name, json_array_get(list, i));
             text.size = 0;
-            broker_json_print(key, &text);
+            rt_json_print(key, &text);
             rt_buf_append(&text, RT_BYTES("", 1));
             json_object_set_new(flat, (const char *)text.data, json_true());
             json_decref(key);
@@ -263,7 +263,7 @@ static rt_err grant_put(json_t *record, const struct broker_definition_lane *lan
                         struct rt_why *why) {
     const char *member = "", *topic = NULL, *name = NULL, *item = NULL;
     json_t *key = NULL;
-    RT_IGNORE(broker_json_parse(rt_bytes_of(lane->key), &key, NULL));  // it is refused below
+    RT_IGNORE(rt_json_parse(rt_bytes_of(lane->key), &key, NULL));  // it is refused below
     bool is_valid = json_array_size(key) == 4
                         ? !json_unpack(key, "[ssss!]", &member, &topic, &name, &item) &&
                               strcmp(member, "destination_auth") == 0

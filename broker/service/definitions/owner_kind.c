@@ -8,10 +8,10 @@
 #include "broker/auth/owners.h"
 #include "broker/auth/tables/edit.h"
 #include "broker/auth/tables/neighbours.h"
-#include "broker/json.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/definitions/state.h"
 #include "broker/service/manage/table_edits.h"
+#include "runtime/json/json.h"
 
 struct claims {
     struct broker_definition_lane *lane;
@@ -52,7 +52,7 @@ static rt_err claims_find(const struct claims *self, json_t *value) {
         if (claim)
             json_object_set_new(
                 value, (const char *)entry->key.data,
-                json_pack("[oI]", broker_json_text(claim->role), (json_int_t)claim->ms));
+                json_pack("[oI]", rt_json_text(claim->role), (json_int_t)claim->ms));
     }
     return err == RT_ENOTFOUND ? RT_OK : err;
 }

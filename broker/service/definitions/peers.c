@@ -9,6 +9,7 @@
 #include "broker/service/definitions/state.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
+#include "broker/types/admin_reply.h"
 #include "runtime/backoff.h"
 
 // Each namespace lengthens the pauses, which bounds the requests of a broker to a cluster.
@@ -92,7 +93,7 @@ static void on_timer(struct rt_timer *timer) {
     if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
     json_t *records = self->is_compared ? batch_take(self) : json_array();
     bool has_records = json_array_size(records) > 0;
-    if (has_records) broker_json_print(records, &body);
+    if (has_records) rt_json_print(records, &body);
     rt_buf_append(&body, RT_BYTES("", 1));
     rt_buf_print(&path, "/admin/v2/namespaces/%s/definitions/", self->space->name);
     broker_name_encode(rt_bytes_of(definitions_cluster(self->space)), &path);
@@ -199,7 +200,7 @@ static void peer_maybe_free(struct peer *self) {
 static void on_answer(struct replication_web_request *request) {
     struct peer *self = rt_container_of(request, struct peer, request);
     json_t *answer = NULL;
-    RT_IGNORE(broker_json_parse(rt_buf_bytes(&request->answer), &answer, NULL));  // it is refused
+    RT_IGNORE(rt_json_parse(rt_buf_bytes(&request->answer), &answer, NULL));  // it is refused
     rt_buf_fini(&request->answer);
     self->is_requesting = self->lacks_route = false;
     if (!self->space)
@@ -269,7 +270,7 @@ void definitions_peers_review(struct definitions_space *space) {
     for (struct rt_list *node = space->peers.next, *next; node != &space->peers; node = next) {
         struct peer *peer = rt_container_of(node, struct peer, link);
         next = node->next;
-        if (!space->is_keeper || !broker_json_has_text(space->clusters, peer->name) ||
+        if (!space->is_keeper || !rt_json_has_text(space->clusters, peer->name) ||
             strcmp(peer->record_text, record_text_of(space, peer->name)) != 0)
             peer_close(peer);
     }

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_DEFINITIONS_SETTLE_H
 #define GEMINGA_BROKER_SERVICE_DEFINITIONS_SETTLE_H
 
-#include "broker/definition.h"
+#include "broker/records/definition.h"
 
 // The result of a kind's `read`, and the circumstances.
 struct definition_sight {

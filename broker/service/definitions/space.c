@@ -62,7 +62,7 @@ static void lock_try(struct definitions_space *self) {
     const struct definitions_entry *lock = definitions_entry(&self->table, DEFINITIONS_LOCK);
     struct rt_buf text = {0};
     broker_remote_own_name(self->all->service, &text);
-    json_t *name = broker_json_text(rt_buf_bytes(&text));
+    json_t *name = rt_json_text(rt_buf_bytes(&text));
     const json_int_t kinds = (json_int_t)self->all->kind_count;
     if (!lock)
         lock_write(self, json_pack("{sO sI sI}", "broker", name, "token", (json_int_t)self->token,

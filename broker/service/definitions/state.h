@@ -2,10 +2,10 @@
 #ifndef GEMINGA_BROKER_SERVICE_DEFINITIONS_STATE_H
 #define GEMINGA_BROKER_SERVICE_DEFINITIONS_STATE_H
 
-#include "broker/gaps.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/documents/folder.h"
 #include "broker/service/regions.h"
+#include "broker/types/unreplicated_state.h"
 #include "runtime/arena.h"
 #include "runtime/hash.h"
 
@@ -62,7 +62,8 @@ struct definitions_space {
     UT_hash_handle hh;
     struct broker_definitions *all;
     json_t *clusters;    // the others that it lists and that its tenant may use
-    int64_t changed_ms;  // of broker/sharing.h, from the same record as `clusters`
+    int64_t
+        changed_ms;  // of broker/records/namespace_sharing.h, from the same record as `clusters`
     struct definitions_table table;
     struct broker_region_watch regions;
     struct rt_flush review;

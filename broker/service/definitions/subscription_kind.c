@@ -118,7 +118,7 @@ static void ask(struct subject *self, const char *method, const char *rest, cons
     struct rt_buf text = {0};
     if (self->is_canceled) return subject_end(self, RT_ECANCELED, NULL);
     if (!management->own_urls.web) return subject_end(self, RT_EAGAIN, "the broker is starting");
-    if (body) broker_json_print(body, &text);
+    if (body) rt_json_print(body, &text);
     self->http = (struct broker_peer_request){
         .done = done,
         .method = method,
@@ -143,7 +143,7 @@ static struct subject *answer_take(struct broker_peer_request *request) {
     self->scratch = NULL;
     if (!broker_peer_is_ok(request))
         (void)broker_peer_refusal(request, &why);
-    else if (!broker_json_parse(request->body, &self->scratch, NULL))
+    else if (!rt_json_parse(request->body, &self->scratch, NULL))
         return self;
     subject_end(self, broker_peer_lacks_subject(request) ? RT_ENOTFOUND : RT_EFAILED, why);
     return NULL;

@@ -28,7 +28,7 @@ struct definitions_survey {
 
 static json_t *record_parse(const struct meta_record_op *op) {
     json_t *record = NULL;
-    if (op) RT_IGNORE(broker_json_parse(op->data, &record, NULL));  // then nothing is sent
+    if (op) RT_IGNORE(rt_json_parse(op->data, &record, NULL));  // then nothing is sent
     return record;
 }
 
@@ -76,7 +76,7 @@ static void on_space(void *owner, const struct meta_record_op *op) {
     json_t *clusters = broker_definition_partners(record, own_cluster(self->all));
     for (size_t i = json_array_size(clusters); i--;) {
         const char *name = json_string_value(json_array_get(clusters, i));
-        if (!broker_json_has_text(self->tenant->allowed, name)) json_array_remove(clusters, i);
+        if (!rt_json_has_text(self->tenant->allowed, name)) json_array_remove(clusters, i);
     }
     bool is_open = !json_is_true(json_object_get(record, "deleted")) &&
                    (json_array_size(clusters) || self->is_admitted);
@@ -141,7 +141,7 @@ static void on_cluster(void *owner, const struct meta_record_op *op) {
     struct item *self = owner;
     struct broker_definitions *all = self->all;
     if (op) {
-        json_object_set_new(all->clusters, self->name, broker_json_text(op->data));
+        json_object_set_new(all->clusters, self->name, rt_json_text(op->data));
         return;
     }
     json_object_del(all->clusters, self->name);

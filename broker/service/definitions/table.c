@@ -93,7 +93,7 @@ static void definition_fill(struct definitions_table *self, struct definitions_e
 static void entry_fill(struct definitions_table *self, struct definitions_entry *entry,
                        const struct broker_folder_record *stored) {
     json_t *json = NULL;
-    RT_IGNORE(broker_json_parse(stored->data, &json, NULL));  // then it is damaged
+    RT_IGNORE(rt_json_parse(stored->data, &json, NULL));  // then it is damaged
     entry->stored_version = stored->version;
     self->note_count += has_prefix(entry->name, DEFINITIONS_NOTE_PREFIX);
     if (has_prefix(entry->name, BROKER_DEFINITION_PREFIX))
@@ -143,7 +143,7 @@ struct definitions_write *definitions_write_new(struct definitions_table *self) 
 void definitions_write_add(struct definitions_write *write, const char *name, json_t *json) {
     const struct definitions_entry *entry = definitions_entry(write->table, name);
     struct rt_buf text = {0};
-    if (json) broker_json_print(json, &text);
+    if (json) rt_json_print(json, &text);
     struct broker_folder_edit edit = {.verb = json ? BROKER_FOLDER_REPLACE : BROKER_FOLDER_DELETE,
                                       .key = rt_arena_copy(&write->arena, rt_bytes_of(name)),
                                       .data = rt_arena_copy(&write->arena, rt_buf_bytes(&text)),

@@ -1,10 +1,10 @@
 // The configs and settings of topics, and their deletions. The key is the topic's local name. All
 // configs of a topic are one value, since a mix of old and new ones could delete messages.
 #include "broker/config/config.h"
+#include "broker/records/topic_identity.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/definitions/state.h"
 #include "broker/service/definitions/subject.h"
-#include "broker/topic_identity.h"
 
 static void topic_read(struct broker_definition_lane *lane, subject_fn *next) {
     struct subject *self = subject_new(lane);

@@ -4,9 +4,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_DOCUMENTS_EDIT_H
 #define GEMINGA_BROKER_SERVICE_DOCUMENTS_EDIT_H
 
-#include "broker/json.h"
 #include "broker/service/manage/errors.h"
 #include "broker/service/service.h"
+#include "runtime/json/json.h"
 
 enum { BROKER_DOCUMENT_BYTES_MAX = 256 << 10 };
 

@@ -3,8 +3,8 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/known_users.h"
 #include "broker/auth/own_login.h"
+#include "broker/names/tenant.h"
 #include "broker/service/manage/table_edits.h"
-#include "broker/tenant_name.h"
 #include "runtime/mem.h"
 #include "runtime/text/comma_list.h"
 

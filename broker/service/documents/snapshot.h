@@ -30,7 +30,7 @@ struct broker_document_snapshot {
 rt_err broker_document_snapshot_parse(const json_t *value,
                                       struct broker_document_snapshot *snapshot);
 
-// A client's role, and the list of broker/roles.h. Empty: none.
+// A client's role, and the list of broker/types/roles.h. Empty: none.
 struct broker_role_names {
     struct rt_bytes role, list;
 };

@@ -153,7 +153,7 @@ static void read_begin(struct document_follower *self) {
     self->draft = json_pack("{s:s,s:b,s:b,s:o,s:{}}", "space", self->space, "authorizes",
                             broker_service_authorizes(self->service), "wildcards",
                             config->authorizes_wildcards, "superusers",
-                            broker_json_text(rt_bytes_of(config->superusers)), "records");
+                            rt_json_text(rt_bytes_of(config->superusers)), "records");
     assert(self->draft);
     record_follow(
         self,

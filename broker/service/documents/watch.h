@@ -4,8 +4,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_DOCUMENTS_WATCH_H
 #define GEMINGA_BROKER_SERVICE_DOCUMENTS_WATCH_H
 
-#include "broker/json.h"
 #include "broker/service/service.h"
+#include "runtime/json/json.h"
 
 struct broker_document_kind {
     const char *name;  // of the record: "mqtt"

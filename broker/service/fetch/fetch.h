@@ -14,8 +14,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_FETCH_FETCH_H
 #define GEMINGA_BROKER_SERVICE_FETCH_FETCH_H
 
-#include "broker/refusal.h"
 #include "broker/service/fetch/range.h"
+#include "broker/types/refusal.h"
 
 struct broker_handle_user;
 struct broker_principal;

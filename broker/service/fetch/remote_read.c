@@ -1,9 +1,9 @@
 #include "broker/service/fetch/remote_read.h"
 
-#include "broker/pulsar_codes.h"
 #include "broker/service/fetch/wire.h"
 #include "broker/service/handles/links.h"
 #include "broker/topic/entry.h"
+#include "broker/types/pulsar_codes.h"
 #include "client/fetch_request.h"
 #include "runtime/account.h"
 

@@ -5,9 +5,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_FETCH_REMOTE_READ_H
 #define GEMINGA_BROKER_SERVICE_FETCH_REMOTE_READ_H
 
-#include "broker/refusal.h"
 #include "broker/service/fetch/range.h"
 #include "broker/service/resolve.h"
+#include "broker/types/refusal.h"
 
 struct broker_handle_user;
 struct broker_remote_read;

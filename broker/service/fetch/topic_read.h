@@ -5,9 +5,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_FETCH_TOPIC_READ_H
 #define GEMINGA_BROKER_SERVICE_FETCH_TOPIC_READ_H
 
-#include "broker/refusal.h"
 #include "broker/service/fetch/range.h"
 #include "broker/service/reader/reader.h"
+#include "broker/types/refusal.h"
 
 struct broker_topic_read {
     struct broker_fetch_range range;

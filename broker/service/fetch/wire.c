@@ -12,7 +12,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/pulsar_codes.h"
+#include "broker/types/pulsar_codes.h"
 #include "runtime/text/base64.h"
 
 enum { VERSION = 1, RANGE_SIZE = 51, RANGE_TEXT_SIZE = RANGE_SIZE / 3 * 4 };

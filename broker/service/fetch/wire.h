@@ -3,8 +3,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_FETCH_WIRE_H
 #define GEMINGA_BROKER_SERVICE_FETCH_WIRE_H
 
-#include "broker/refusal.h"
 #include "broker/service/fetch/range.h"
+#include "broker/types/refusal.h"
 
 enum { BROKER_FETCH_WHY_MAX = 255 };
 

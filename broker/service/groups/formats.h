@@ -20,8 +20,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_GROUPS_FORMATS_H
 #define GEMINGA_BROKER_SERVICE_GROUPS_FORMATS_H
 
-#include "broker/messaging.h"
 #include "broker/service/groups/group.h"
+#include "broker/types/messaging.h"
 
 #define COORD_PROBES_CONFIG "geminga.probes"  // clients do not see it, and it ends with its group
 

@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_GROUPS_GROUPS_H
 #define GEMINGA_BROKER_SERVICE_GROUPS_GROUPS_H
 
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/service/groups/topics.h"
 #include "broker/service/machines/machines.h"
 #include "runtime/machine.h"

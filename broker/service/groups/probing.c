@@ -2,7 +2,7 @@
 
 #include <jansson.h>
 
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/service/groups/changes.h"
 #include "broker/service/groups/topics.h"
 #include "broker/service/offsets/uncommitted.h"

@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_GROUPS_TOPICS_H
 #define GEMINGA_BROKER_SERVICE_GROUPS_TOPICS_H
 
-#include "broker/mirror_names.h"
-#include "broker/names.h"
+#include "broker/names/mirrors.h"
+#include "broker/names/topic.h"
 #include "runtime/arena.h"
 
 struct coord_groups;

@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/pulsar_codes.h"
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/relay.h"
+#include "broker/types/pulsar_codes.h"
 
 enum { TIMEOUT_MS = 30000 };
 

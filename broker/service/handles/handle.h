@@ -8,9 +8,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_HANDLE_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_HANDLE_H
 
-#include "broker/messaging.h"
-#include "broker/roles.h"
 #include "broker/service/handles/message.h"
+#include "broker/types/messaging.h"
+#include "broker/types/roles.h"
 #include "runtime/loop.h"
 
 struct broker_service;

@@ -20,7 +20,7 @@ struct rt_bytes broker_member_text(const json_t *value, struct rt_arena *arena) 
     if (!value || json_is_null(value)) return RT_BYTES_LITERAL("");
     if (json_is_string(value))
         return rt_arena_copy(arena, RT_BYTES(json_string_value(value), json_string_length(value)));
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     const struct rt_bytes kept = rt_arena_copy(arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return kept;

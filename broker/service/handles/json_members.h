@@ -3,8 +3,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_JSON_MEMBERS_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_JSON_MEMBERS_H
 
-#include "broker/json.h"
 #include "broker/service/handles/message.h"
+#include "runtime/json/json.h"
 
 // Returns a copy of a string. Any other value stands for its JSON, and null for an empty text.
 struct rt_bytes broker_member_text(const json_t *value, struct rt_arena *arena);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
-#include "broker/pulsar_codes.h"
+#include "broker/types/pulsar_codes.h"
 
 // COMMANDS OF THE CLIENT. Those for a producer or consumer that the topic has closed are dropped,
 // because the client was told so and starts again.

@@ -1,7 +1,7 @@
 // The producers and consumers of the local broker: each has a relay, whose events become commands
 // for the client.
-#include "broker/pulsar_codes.h"
 #include "broker/service/handles/local_session.h"
+#include "broker/types/pulsar_codes.h"
 
 struct broker_local_member *broker_local_member_find(const struct broker_local *local,
                                                      uint64_t id) {

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/pulsar_codes.h"
+#include "broker/types/pulsar_codes.h"
 #include "runtime/machine.h"
 
 const struct broker_refusal broker_local_expiry = {BROKER_REASON_NOT_AUTHENTICATED,

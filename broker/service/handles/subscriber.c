@@ -4,10 +4,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/names/tenant.h"
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/lifetime.h"
 #include "broker/service/service.h"
-#include "broker/tenant_name.h"
 #include "client/batching.h"
 #include "runtime/account.h"
 

@@ -4,12 +4,12 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "broker/offset_receipts.h"
 #include "broker/parts/replication/remote_topic.h"
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/direct_writer.h"
 #include "broker/service/handles/lifetime.h"
 #include "broker/service/service.h"
+#include "broker/types/offset_receipts.h"
 #include "client/routing.h"
 #include "client/whole_batch.h"
 

@@ -6,7 +6,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_HOLDS_HOLDS_H
 #define GEMINGA_BROKER_SERVICE_HOLDS_HOLDS_H
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/service/rpc/remote.h"
 #include "proto/pulsar/managed_ledger.h"
 
@@ -15,7 +15,7 @@ enum { BROKER_HOLDERS_MAX = 4096, BROKER_DEPENDENTS_MAX = 10000 };
 // A subscription with consumers that exists as long as a holder lists it.
 struct broker_dependent {
     uint64_t number;       // is never used again for this hold
-    struct rt_bytes tail;  // of its name: "LABEL/PATTERN" (broker/own_names.h)
+    struct rt_bytes tail;  // of its name: "LABEL/PATTERN" (broker/names/internal_clients.h)
     bool starts_at_end;    // if it is missing; otherwise it starts where the hold stands
 };
 

@@ -4,15 +4,15 @@
 #include "broker/service/identity/grant_watch.h"
 
 #include "broker/auth/owners.h"
-#include "broker/share_names.h"
+#include "broker/names/share_groups.h"
 #include <assert.h>
 #include <string.h>
 
 #include "broker/auth/auth.h"
 #include "broker/auth/tables/tables.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/tenant.h"
 #include "broker/service/identity/asking.h"
-#include "broker/tenant_name.h"
 #include "broker/topic/topic.h"
 
 enum { RETRY_MS = 1000, SESSION_MS = 100 };

@@ -6,8 +6,8 @@
 #include "broker/auth/rule_index.h"
 #include "broker/auth/tables/edit.h"
 #include "broker/auth/tables/neighbours.h"
-#include "broker/json.h"
 #include "broker/service/identity/asking.h"
+#include "runtime/json/json.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
 

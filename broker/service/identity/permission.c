@@ -7,9 +7,9 @@
 #include "broker/auth/known_users.h"
 #include "broker/auth/origin_notes.h"
 #include "broker/auth/tables/tables.h"
+#include "broker/names/tenant.h"
 #include "broker/service/identity/asking.h"
 #include "broker/service/identity/further.h"
-#include "broker/tenant_name.h"
 
 // Has copies of all that it needs, since it may outlive its caller and the principal.
 struct broker_permission_check {

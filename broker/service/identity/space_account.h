@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
 #include "runtime/account.h"
 
 // `space` is "tenant/namespace". The caller drops the result.

@@ -3,13 +3,13 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/expansion_limit.h"
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/to_kafka.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/service/leases/singles.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/entry_properties.h"
+#include "broker/types/expansion_limit.h"
 #include "runtime/exact_slab.h"
 
 struct lease_search {

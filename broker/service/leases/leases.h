@@ -6,9 +6,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_LEASES_H
 #define GEMINGA_BROKER_SERVICE_LEASES_LEASES_H
 
-#include "broker/refusal.h"
 #include "broker/service/leases/terms.h"
 #include "broker/service/service.h"
+#include "broker/types/refusal.h"
 #include "runtime/slab.h"
 
 enum broker_lease_act {

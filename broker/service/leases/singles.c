@@ -1,11 +1,11 @@
 #include "broker/service/leases/singles.h"
 
-#include "broker/expansion_limit.h"
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/records.h"
 #include "broker/service/handles/message.h"
 #include "broker/service/leases/wire.h"
 #include "broker/topic/entry_properties.h"
+#include "broker/types/expansion_limit.h"
 
 enum { PRODUCER_NAMES_BYTES_MAX = 64 << 20 };  // each message of a batch has the name, for filters
 

@@ -1,7 +1,7 @@
 // The machines of a kind on one loop, and the way of a call from its key to its machine.
 #include <assert.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/machines/internal.h"
 #include "client/routing.h"
 
@@ -56,7 +56,7 @@ static void observer_notify(struct broker_load_observer *observer, struct broker
     const struct broker_name *name = &topic->name;
     if (name->partition < 0 || (uint32_t)name->partition >= self->count.partitions) return;
     if (rt_bytes_starts_with(name->full, self->name.full) &&
-        rt_bytes_equal(broker_partitions_local(name), self->name.local))
+        rt_bytes_equal(broker_name_base_local(name), self->name.local))
         (void)broker_machine_get(self, name, self->count.partitions);
 }
 

@@ -15,8 +15,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_MACHINES_MACHINES_H
 #define GEMINGA_BROKER_SERVICE_MACHINES_MACHINES_H
 
-#include "broker/refusal.h"
 #include "broker/service/resolve.h"
+#include "broker/types/refusal.h"
 
 struct broker_machine;   // the machine of one partition
 struct broker_machines;  // the machines of one kind on one loop
@@ -118,8 +118,8 @@ rt_err broker_machine_append(struct broker_machine *machine, struct rt_bytes key
 
 // Within `apply`: when the record was appended, in milliseconds since 1970.
 uint64_t broker_machine_record_ms(const struct broker_machine *machine);
-// Within `apply`: whether the record is from before the cut of a recovery (broker/recovery.h), so
-// that later records of its key may be lost.
+// Within `apply`: whether the record is from before the cut of a recovery
+// (broker/records/recovery.h), so that later records of its key may be lost.
 bool broker_machine_record_predates_recovery(const struct broker_machine *machine);
 // Higher than that of each earlier machine of the partition, and stored before this one serves.
 uint64_t broker_machine_epoch(const struct broker_machine *machine);

@@ -1,6 +1,6 @@
 // The log of a machine whose kind has `own_log`: opaque entries with lasting numbers from 1 on,
 // which the kind appends, reads and trims itself. Nothing else deletes or adds an entry, if
-// broker/machine_names.h has the topic.
+// broker/names/state_topics.h has the topic.
 //
 // The key of a call to such a machine is a number in 4 bytes, big-endian, and selects the partition
 // modulo their count.
@@ -30,8 +30,8 @@ uint64_t broker_own_log_owned_ns(const struct broker_machine *machine);
 // The oldest and the newest entry that is stored. An empty log has 1 and 0.
 uint64_t broker_own_log_first(const struct broker_machine *machine);
 uint64_t broker_own_log_last(const struct broker_machine *machine);
-// Returns false if the cluster has no recovery record (broker/recovery.h). Otherwise the entries up
-// to `*last` are from before its cut.
+// Returns false if the cluster has no recovery record (broker/records/recovery.h). Otherwise the
+// entries up to `*last` are from before its cut.
 bool broker_own_log_find_cut(const struct broker_machine *machine, uint64_t *last);
 
 // Copies the entry, which gets the next number. After a failure the machine stops, and its

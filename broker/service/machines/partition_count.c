@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/json.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/first_records.h"
 #include "meta/client/records_mount.h"
+#include "runtime/json/json.h"
 
 #define PROPERTY "geminga.keyPartitions"
 
@@ -24,7 +24,7 @@ static rt_err record_parse(struct rt_bytes record, uint32_t *partitions, struct 
     const struct broker_partitions whole = broker_partitions_read(record);
     json_t *value = NULL;
     if (whole.is_deleted) return RT_EAGAIN;
-    if (!whole.count || broker_json_parse(record, &value, NULL)) return RT_ECORRUPT;
+    if (!whole.count || rt_json_parse(record, &value, NULL)) return RT_ECORRUPT;
     if (!json_is_object(json_object_get(value, "properties")))
         json_object_set_new(value, "properties", json_object());
     json_t *properties = json_object_get(value, "properties");
@@ -32,7 +32,7 @@ static rt_err record_parse(struct rt_bytes record, uint32_t *partitions, struct 
     unsigned long long count = text ? strtoull(text, NULL, 10) : whole.count;
     if (!text) {
         json_object_set_new(properties, PROPERTY, json_sprintf("%" PRIu32, whole.count));
-        broker_json_print(value, completed);
+        rt_json_print(value, completed);
     }
     json_decref(value);
     if (!count || count > whole.count) return RT_ECORRUPT;

@@ -3,13 +3,13 @@
 // topic for each partition.
 #include <string.h>
 
+#include "broker/records/topic_identity.h"
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/remote_partitions.h"
 #include "broker/service/manage/shadow_source.h"
 #include "broker/service/manage/topic_walk.h"
-#include "broker/topic_identity.h"
 
 // Transactions create their topics themselves.
 static bool name_is_free(struct broker_manage_request *request, const struct broker_name *topic) {
@@ -139,7 +139,7 @@ static void on_plain_topic(struct broker_steps *steps, rt_err err) {
     if (json_is_object(properties)) json_object_set(record, "properties", properties);
     new_topics_note_source(job, properties);
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     json_decref(record);
     if (manage_partitions_path(job))
         broker_steps_create_topic(steps, rt_buf_bytes(&text), on_record_created);

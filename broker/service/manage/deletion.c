@@ -7,9 +7,10 @@
 
 #include "broker/config/config.h"
 #include "broker/config/log_configs.h"
-#include "broker/machine_names.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/state_topics.h"
 #include "broker/parts/replication/shadows.h"
+#include "broker/records/topic_identity.h"
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/emptiness.h"
 #include "broker/service/manage/operations.h"
@@ -19,7 +20,6 @@
 #include "broker/service/manage/topic_cleanup.h"
 #include "broker/service/manage/topic_walk.h"
 #include "broker/topic/queue_topic.h"
-#include "broker/topic_identity.h"
 
 struct deletion {
     struct manage_job job;
@@ -111,7 +111,7 @@ static bool whole_needs_partition(const struct manage_job *job) {
     const struct broker_partitions whole = broker_partitions_read(job->steps.record.data);
     json_t *record = NULL;
     if (whole.is_deleted || (uint32_t)job->name.partition >= whole.count ||
-        broker_json_parse(job->steps.record.data, &record, NULL))
+        rt_json_parse(job->steps.record.data, &record, NULL))
         return false;
     bool is_marked =
         broker_log_is_marked(broker_log_json_property, json_object_get(record, "properties"));

@@ -1,6 +1,6 @@
 #include "broker/service/manage/emptiness.h"
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/topic_walk.h"
@@ -64,7 +64,7 @@ static bool is_companion_of(const struct manage_job *job, struct rt_bytes encode
         target.size && !broker_name_parse(rt_buf_bytes(&target), &name) &&
         rt_bytes_equal(broker_name_namespace(&name), broker_name_namespace(&job->name)) &&
         (rt_bytes_equal(name.local, job->name.local) ||
-         rt_bytes_equal(broker_partitions_local(&name), job->name.local));
+         rt_bytes_equal(broker_name_base_local(&name), job->name.local));
     rt_buf_fini(&full);
     rt_buf_fini(&target);
     return is;

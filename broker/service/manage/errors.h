@@ -1,9 +1,9 @@
 // Why a request to manage topics is refused. These errors are finer than the reasons of
-// broker/refusal.h, because the admin APIs of Pulsar and Kafka tell them apart. Pure.
+// broker/types/refusal.h, because the admin APIs of Pulsar and Kafka tell them apart. Pure.
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_ERRORS_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_ERRORS_H
 
-#include "broker/refusal.h"
+#include "broker/types/refusal.h"
 
 enum broker_manage_error {
     BROKER_MANAGE_OK,

@@ -12,7 +12,7 @@
 #include "broker/topic/properties.h"
 #include <string.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
@@ -43,7 +43,7 @@ static struct growth *growth_of(struct manage_job *job) {
 static void first_partition_done(struct manage_job *job) {
     struct growth *growth = growth_of(job);
     struct rt_buf text = {0};
-    broker_json_print(job->scratch, &text);
+    rt_json_print(job->scratch, &text);
     growth->has_changed = !rt_bytes_equal(growth->prepared, rt_buf_bytes(&text));
     if (growth->is_preparing && job->partitions > 1) {
         growth->prepared = rt_arena_copy(job->arena, rt_buf_bytes(&text));

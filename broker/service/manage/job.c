@@ -152,7 +152,7 @@ bool manage_partitions_path(struct manage_job *job) {
 }
 
 bool manage_whole_path(struct manage_job *job) {
-    return topic_path(job, "/admin/partitioned-topics", broker_partitions_local(&job->name), -1);
+    return topic_path(job, "/admin/partitioned-topics", broker_name_base_local(&job->name), -1);
 }
 
 bool manage_log_path(struct manage_job *job, int64_t partition) {
@@ -162,7 +162,7 @@ bool manage_log_path(struct manage_job *job, int64_t partition) {
 bool manage_policies_path(struct manage_job *job, bool is_global) {
     return topic_path(job,
                       is_global ? "/admin/topic-policies/global" : "/admin/topic-policies/local",
-                      broker_partitions_local(&job->name), -1);
+                      broker_name_base_local(&job->name), -1);
 }
 
 // NAMES

@@ -9,7 +9,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_JOB_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_JOB_H
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/manage/manage.h"
 #include "broker/service/manage/management.h"
 #include "broker/service/manage/steps.h"

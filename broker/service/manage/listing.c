@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/records/topic_identity.h"
 #include "broker/service/manage/operations.h"
-#include "broker/topic_identity.h"
 
 // LISTS of managed ledgers, where each partition has one, or of records of partitioned topics
 

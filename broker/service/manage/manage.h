@@ -18,9 +18,9 @@
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_MANAGE_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_MANAGE_H
 
-#include "broker/json.h"
 #include "broker/service/identity.h"
 #include "broker/service/manage/errors.h"
+#include "runtime/json/json.h"
 
 struct broker_policy;
 
@@ -43,7 +43,8 @@ enum broker_manage_action {
     BROKER_MANAGE_GROW,
 
     // `topic`, `is_forced`, `is_global`. Its schema, its policies in this cluster and its grants go
-    // with it. With a deletion of broker/topic_identity.h as `value`, another partitioned topic
+    // with it. With a deletion of broker/records/topic_identity.h as `value`, another partitioned
+    // topic
     // than that one is refused with BROKER_MANAGE_EXISTS.
     BROKER_MANAGE_DELETE,
     BROKER_MANAGE_DELETE_PLAIN,  // the same, but refuses a partitioned topic

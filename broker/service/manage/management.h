@@ -12,7 +12,8 @@
 #define BROKER_KIND_RULES "rules"
 #define BROKER_KIND_MQTT_PERMISSIONS "mqtt-permissions"
 
-// A right of a user that another cluster has removed, as a definition (broker/definition.h).
+// A right of a user that another cluster has removed, as a definition
+// (broker/records/definition.h).
 struct broker_withdrawal {
     const char *space, *kind, *key;
     json_t *rest;        // the value without the user's rights; NULL: nothing is left

@@ -1,7 +1,7 @@
 #include "broker/service/manage/new_topics.h"
 
 #include "broker/catalog/policies/topic_claims.h"
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/storage/log/shadow_record.h"
 #include "meta/client/records_mount.h"
 

@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_NOTES_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_NOTES_H
 
-#include "broker/definition.h"
-#include "broker/partitions.h"
+#include "broker/records/definition.h"
+#include "broker/records/partitions.h"
 #include "broker/service/manage/management.h"
 
 // Notes the topic that `topic` is or belongs to. With a `subscription`, notes that one instead; an
@@ -16,7 +16,7 @@ static inline void broker_topic_note(struct broker_service *service,
                                      const struct rt_bytes *subscription, bool is_explicit) {
     struct rt_buf key = {0};
     if (!service->management || !service->management->note || !topic->is_persistent) return;
-    rt_buf_append(&key, broker_partitions_local(topic));
+    rt_buf_append(&key, broker_name_base_local(topic));
     if (subscription) {
         rt_buf_append(&key, RT_BYTES_LITERAL("/"));
         rt_buf_append(&key, *subscription);

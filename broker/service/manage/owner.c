@@ -75,7 +75,7 @@ static void on_peer(struct broker_peer_request *peer) {
 
 static struct rt_bytes body_print(struct manage_job *job, const json_t *body) {
     struct rt_buf text = {0};
-    if (body) broker_json_print(body, &text);
+    if (body) rt_json_print(body, &text);
     struct rt_bytes kept = rt_arena_copy(job->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return kept;
@@ -132,7 +132,7 @@ bool manage_owner_stats(struct manage_job *job, json_t **answer) {
     if (job->peer.status == 404) return true;
     if (!broker_peer_is_ok(&job->peer))
         manage_owner_refuse(job);
-    else if (broker_json_parse(job->peer.body, answer, NULL))
+    else if (rt_json_parse(job->peer.body, answer, NULL))
         manage_refuse(job, BROKER_MANAGE_UNAVAILABLE,
                       "Another broker answered with statistics that are not valid JSON");
     else
@@ -142,7 +142,7 @@ bool manage_owner_stats(struct manage_job *job, json_t **answer) {
 
 static void on_handed_over(struct manage_job *job) {
     if (!broker_peer_is_ok(&job->peer)) return manage_owner_refuse(job);
-    if (!broker_json_parse(job->peer.body, &job->result->value, NULL)) return manage_finish(job);
+    if (!rt_json_parse(job->peer.body, &job->result->value, NULL)) return manage_finish(job);
     manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The answer of another broker is not valid JSON");
 }
 

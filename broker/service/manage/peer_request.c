@@ -1,5 +1,6 @@
 #include "broker/service/manage/peer_request.h"
 
+#include "broker/types/admin_reply.h"
 #include "runtime/log.h"
 
 enum { PATIENCE_MS = 60000, STOPPING_PATIENCE_MS = 3000, REASON_SIZE = 400 };
@@ -68,7 +69,7 @@ void broker_peer_request_cancel(struct broker_peer_request *request) {
 }
 
 bool broker_peer_lacks_subject(const struct broker_peer_request *request) {
-    return broker_json_says_missing(request->status, request->body);
+    return broker_reply_says_missing(request->status, request->body);
 }
 
 int broker_peer_refusal(const struct broker_peer_request *request, const char **why) {
@@ -78,7 +79,7 @@ int broker_peer_refusal(const struct broker_peer_request *request, const char **
     *why = "Another broker has a part of it, and does not support the request";
     if (request->status == 404 && !broker_peer_lacks_subject(request)) return 501;
     // An answer that is not JSON has no reason.
-    RT_IGNORE(broker_json_parse(request->body, &answer, NULL));
+    RT_IGNORE(rt_json_parse(request->body, &answer, NULL));
     const char *reason = json_string_value(json_object_get(answer, "reason"));
     *why = rt_arena_print(request->arena, "%.*s", REASON_SIZE,
                           reason ? reason : "Another broker has refused a part of it");

@@ -14,7 +14,7 @@
 // Names the role for which a broker asks another one. Only a superuser's request is narrowed to
 // that role; Apache's brokers ignore the header.
 #define BROKER_CLIENT_ROLE_HEADER "X-Geminga-Client-Role"
-#define BROKER_CLIENT_ROLE_LIST_HEADER "X-Geminga-Client-Role-List"  // as in broker/roles.h
+#define BROKER_CLIENT_ROLE_LIST_HEADER "X-Geminga-Client-Role-List"  // as in broker/types/roles.h
 #define BROKER_CLIENT_HOST_HEADER "X-Geminga-Client-Host"            // absent: the host is unknown
 
 // What all such requests of a broker share.

@@ -36,7 +36,7 @@ const char *broker_first_not_allowed(const json_t *list, const json_t *allowed) 
     const json_t *item;
     json_array_foreach(list, i, item) {
         if (!json_is_string(item)) return "";
-        if (!broker_json_has_text(allowed, json_string_value(item))) return json_string_value(item);
+        if (!rt_json_has_text(allowed, json_string_value(item))) return json_string_value(item);
     }
     return NULL;
 }

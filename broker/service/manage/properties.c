@@ -96,7 +96,7 @@ static json_t *log_properties(const struct manage_job *job) {
     json_t *all = json_object();
     for (size_t i = 0; i < info->property_count; i++)
         json_object_set_new(all, rt_arena_text(job->arena, info->properties[i].key),
-                            broker_json_text(info->properties[i].value));
+                            rt_json_text(info->properties[i].value));
     return all;
 }
 

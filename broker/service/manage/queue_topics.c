@@ -1,10 +1,10 @@
 // Checks that a namespace will be empty once its queues are deleted, and that a queue gets no
 // clusters of its own. No topic is loaded.
 #include "broker/config/config.h"
+#include "broker/records/namespace_sharing.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/policy_rules.h"
-#include "broker/sharing.h"
 #include "broker/storage/log/pages/pages.h"
 #include "broker/topic/queue_topic.h"
 
@@ -133,11 +133,10 @@ void manage_check_queue_clusters(struct manage_job *job, const json_t *space,
     const json_t *listed = json_object_get(space, "replication_clusters");
     const bool is_local =
         json_array_size(listed) < 2 || broker_sharing_of(space).keeps_queues_local;
-    const bool is_same = is_local
-                             ? json_array_size(clusters) == 1 &&
-                                   broker_json_has_text(clusters, job->service->config->cluster)
-                             : !broker_first_not_allowed(clusters, listed) &&
-                                   !broker_first_not_allowed(listed, clusters);
+    const bool is_same = is_local ? json_array_size(clusters) == 1 &&
+                                        rt_json_has_text(clusters, job->service->config->cluster)
+                                  : !broker_first_not_allowed(clusters, listed) &&
+                                        !broker_first_not_allowed(listed, clusters);
     if (!clusters || is_same || !job->name.is_persistent ||
         !rt_bytes_starts_with(job->name.local, RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX)))
         return next(job);

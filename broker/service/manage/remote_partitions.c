@@ -4,10 +4,10 @@
 
 #include "broker/config/log_configs.h"
 #include "broker/parts/replication/web_request.h"
+#include "broker/records/topic_identity.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/stored_policies.h"
 #include "broker/storage/offload/custody.h"
-#include "broker/topic_identity.h"
 #include "runtime/log.h"
 
 enum { PATIENCE_MS = 5000, PREPARATION_MS = 30000, RETRY_MS = 100 };
@@ -115,7 +115,7 @@ static void request_send(struct remote *remote, bool sends_configs) {
     json_t *value = json_integer(job->partitions);
     if (sends_configs)
         value = json_pack("{s:o, s:O}", "partitions", value, "properties", job->scratch);
-    broker_json_print(value, &body);
+    rt_json_print(value, &body);
     remote->is_requesting = true;
     remote->sends_configs = sends_configs;
     remote->request = (struct replication_web_request){.done = on_answer};
@@ -256,7 +256,7 @@ static void cluster_next(struct remote_partitions *all) {
 // Returns a list in the record that was read, as a new reference. NULL: there is none.
 static json_t *list_of(const struct manage_job *job, rt_err err, const char *member) {
     json_t *record = NULL;
-    if (err || broker_json_parse(job->steps.record.data, &record, NULL)) return NULL;
+    if (err || rt_json_parse(job->steps.record.data, &record, NULL)) return NULL;
     json_t *list = json_object_get(record, member);
     list = json_array_size(list) ? json_incref(list) : NULL;
     json_decref(record);
@@ -300,8 +300,7 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
     json_t *allowed = list_of(job, err, "allowedClusters");
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
-        if (broker_json_has_text(allowed, all->remotes[i].name))
-            all->remotes[kept++] = all->remotes[i];
+        if (rt_json_has_text(allowed, all->remotes[i].name)) all->remotes[kept++] = all->remotes[i];
     }
     all->count = kept;
     json_decref(allowed);
@@ -313,7 +312,7 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
 static void clusters_found(struct manage_job *job, json_t *list) {
     struct remote_partitions *all = state_of(job);
     size_t count =
-        broker_json_has_text(list, job->service->config->cluster) ? json_array_size(list) : 0;
+        rt_json_has_text(list, job->service->config->cluster) ? json_array_size(list) : 0;
     all->remotes = rt_arena_zero(job->arena, count + 1, sizeof(*all->remotes));
     for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(list, i));
@@ -333,7 +332,7 @@ static json_t *serving_clusters(const struct manage_job *job, rt_err err) {
         json_t *list = list_of(job, err, i ? "allowed_clusters" : "replication_clusters"), *name;
         size_t at;
         json_array_foreach(list, at, name) {
-            if (json_is_string(name) && !broker_json_has_text(all, json_string_value(name)))
+            if (json_is_string(name) && !rt_json_has_text(all, json_string_value(name)))
                 json_array_append(all, name);
         }
         json_decref(list);

@@ -1,11 +1,11 @@
 #include "broker/service/manage/shared_deletion.h"
 
 #include "broker/config/config.h"
-#include "broker/definition.h"
+#include "broker/records/definition.h"
+#include "broker/records/namespace_sharing.h"
+#include "broker/records/topic_identity.h"
 #include "broker/service/manage/stored_policies.h"
 #include "broker/service/survey.h"
-#include "broker/sharing.h"
-#include "broker/topic_identity.h"
 #include "runtime/machine.h"
 #include "runtime/utf8.h"
 

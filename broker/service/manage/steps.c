@@ -251,7 +251,7 @@ void broker_steps_create_ephemeral(struct broker_steps *steps, broker_step_fn *n
 void broker_steps_create_json(struct broker_steps *steps, const json_t *value,
                               broker_step_fn *next) {
     struct rt_buf text = {0};
-    if (value) broker_json_print(value, &text);
+    if (value) rt_json_print(value, &text);
     broker_steps_create(steps, rt_buf_bytes(&text), next);
     rt_buf_fini(&text);
 }
@@ -316,7 +316,7 @@ rt_err broker_steps_namespace_err(struct broker_steps *steps, const char *space,
 json_t *broker_steps_record(struct broker_steps *steps) {
     struct rt_why why = {{0}};
     json_t *value = NULL;
-    rt_err err = broker_json_parse(steps->record.data, &value, &why);
+    rt_err err = rt_json_parse(steps->record.data, &value, &why);
     if (!err && !value) value = json_object();  // an empty record
     if (json_is_object(value)) return value;
     json_decref(value);
@@ -337,7 +337,7 @@ static void update_written(struct broker_steps *steps, rt_err err) {
 
 static void update_write(struct broker_steps *steps, const json_t *value) {
     struct rt_buf text = {0};
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     const struct meta_record_arguments write = {META_RECORD_WRITE, .data = rt_buf_bytes(&text),
                                                 .version = steps->record.version,
                                                 .made_zxid = steps->record.made_zxid};

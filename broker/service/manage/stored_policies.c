@@ -51,7 +51,7 @@ static bool mirror(struct broker_steps *steps, json_t *record) {
     const struct stored_policies *state = state_of(job);
     json_t *policies = NULL;
     json_object_clear(record);
-    if (!broker_json_parse(rt_buf_bytes(&state->ask.record), &policies, NULL))
+    if (!rt_json_parse(rt_buf_bytes(&state->ask.record), &policies, NULL))
         json_object_update(record, policies);
     json_decref(policies);
     topic_policies_mark_moved(record, steps->record.version);

@@ -50,7 +50,7 @@ static json_t *result_of(const struct broker_table_item *item) {
     if (!item->err) return json_pack("{ss}", "result", words[item->change]);
     while (at < FAILURES - 1 && failures[at].err != item->err) at++;
     return json_pack("{ss so}", "result", failures[at].word, "reason",
-                     broker_json_text(rt_bytes_of(item->why)));
+                     rt_json_text(rt_bytes_of(item->why)));
 }
 
 static void results_give(struct edit_job *self) {
@@ -161,7 +161,7 @@ const struct manage_operation manage_edit_quotas = {quotas_run, sizeof(struct ed
 static rt_err kinds_check(const json_t *kinds, struct rt_why *why) {
     size_t known = 0;
     for (size_t i = 0; i < BROKER_RULE_KINDS; i++)
-        known += broker_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i));
+        known += rt_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i));
     if (!kinds || (json_is_array(kinds) && known == json_array_size(kinds))) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "\"clear\" lists some of kafka, rabbitmq and mosquitto");
 }
@@ -193,9 +193,8 @@ static void rules_edit(struct edit_job *self, size_t number, json_t *value) {
     }
     if (!err && parsed[1]) err = broker_rules_admit(self->job.service->config, parsed[1], &why);
     for (size_t i = 0; !err && i < BROKER_RULE_KINDS; i++)
-        has_changed |=
-            broker_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i)) &&
-            json_object_del(value, broker_rule_kind_name((enum broker_rule_kind)i)) == 0;
+        has_changed |= rt_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i)) &&
+                       json_object_del(value, broker_rule_kind_name((enum broker_rule_kind)i)) == 0;
     if (!err) has_changed |= rules_apply(value, parsed[0], broker_rules_remove);
     if (!err) has_changed |= rules_apply(value, parsed[1], broker_rules_add);
     for (size_t i = 0; i < 2; i++) {

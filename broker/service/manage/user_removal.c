@@ -104,7 +104,7 @@ static int64_t marked_generation(const struct edit_job *self, struct rt_bytes us
     json_t *value = NULL;
     const bool is_marked = !broker_tables_find(broker_service_tables(self->job.service),
                                                BROKER_TABLE_USERS, RT_BYTES("", 0), user, &entry) &&
-                           !broker_json_parse(entry->text, &value, NULL) &&
+                           !rt_json_parse(entry->text, &value, NULL) &&
                            json_object_get(value, BROKER_REMOVAL_MARK);
     const int64_t generation = is_marked ? broker_user_generation(value) : -1;
     json_decref(value);
@@ -203,7 +203,7 @@ static bool list_strip(const struct edit_job *self, json_t *roles) {
 // `parts` is the key of the grant as a definition, and is released.
 static bool grant_withdraw(struct edit_job *self, json_t *parts) {
     struct rt_buf key = {0};
-    broker_json_print(parts, &key);
+    rt_json_print(parts, &key);
     rt_buf_append(&key, RT_BYTES("", 1));
     const bool is_withdrawn = right_withdraw(self, self->places->name + 1, BROKER_KIND_GRANTS,
                                              (const char *)key.data, NULL);

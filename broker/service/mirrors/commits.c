@@ -2,15 +2,15 @@
 // be64 earliest birth, be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
-#include "broker/kafka_names.h"
-#include "broker/mirror_names.h"
-#include "broker/partitions.h"
+#include "broker/names/kafka.h"
+#include "broker/names/mirrors.h"
+#include "broker/names/restored_topics.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/positions.h"
-#include "broker/restored_names.h"
-#include "broker/storage/log/cursor_numbers.h"
+#include "broker/records/partitions.h"
 #include "broker/service/mirrors/log_start.h"
 #include "broker/service/rpc/remote.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
 
@@ -37,7 +37,7 @@ static void commit_send(struct broker_service *service, struct broker_remote_cal
                         const struct broker_mirror_commit *commit) {
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
     const bool is_of_kafka = traits == broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA);
-    const struct rt_bytes local = broker_partitions_local(topic);
+    const struct rt_bytes local = broker_name_base_local(topic);
     struct rt_arena arena = {0};
     struct rt_buf key = {0}, bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);

@@ -7,7 +7,7 @@
 
 #include "broker/service/service.h"
 
-// The mirror's family names the handler (broker/mirror_names.h). The key of a call is
+// The mirror's family names the handler (broker/names/mirrors.h). The key of a call is
 // "TENANT/NAMESPACE GROUP".
 
 // The values travel between brokers.

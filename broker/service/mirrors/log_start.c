@@ -1,10 +1,10 @@
 #include "broker/service/mirrors/log_start.h"
 
-#include "broker/definition.h"
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/positions/removals.h"
+#include "broker/records/definition.h"
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
@@ -167,7 +167,7 @@ static void on_options(struct meta_record_op *op, rt_err err) {
     struct cut *self = rt_container_of(op, struct cut, options);
     json_t *options = NULL;
     broker_deadline_stop(&self->deadline);
-    if (!err) err = broker_json_parse(op->data, &options, NULL);
+    if (!err) err = rt_json_parse(op->data, &options, NULL);
     bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
     json_decref(options);
     travels &= !replication_groups_stay_local(self->topic);

@@ -2,12 +2,12 @@
 // call, which release 0.3 ignores, is the be64 birth of the group.
 #include "broker/service/mirrors/mirrors.h"
 
+#include "broker/names/restored_topics.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/offsets/walk.h"
 #include "broker/parts/replication/positions/positions.h"
-#include "broker/restored_names.h"
-#include "broker/storage/log/cursor_numbers.h"
 #include "broker/service/mirrors/commits.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"

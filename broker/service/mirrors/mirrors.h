@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
 #define GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
 
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/service/rpc/remote.h"
 
 struct broker_mirror_move {

@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_OWNERS_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_OWNERS_H
 
-#include "broker/refusal.h"
 #include "broker/service/offsets/poll.h"
+#include "broker/types/refusal.h"
 
 enum {
     BROKER_OWNER_PATIENCE_MS = 4000,  // for a topic that moves or is being loaded

@@ -2,7 +2,6 @@
 
 #include <assert.h>
 
-#include "broker/expansion_limit.h"
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/records.h"
 #include "broker/parts/queues/filters/filter.h"
@@ -10,6 +9,7 @@
 #include "broker/service/resolve.h"
 #include "broker/service/rpc/remote.h"
 #include "broker/topic/property_inline.h"
+#include "broker/types/expansion_limit.h"
 #include "runtime/backoff.h"
 
 enum {

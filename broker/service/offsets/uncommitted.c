@@ -3,7 +3,7 @@
 // `offset`, be32 `stalled_s` and a byte for `has_hung`.
 #include "broker/service/offsets/uncommitted.h"
 
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/service/offsets/lane.h"
 #include "broker/service/rpc/remote.h"

@@ -50,7 +50,7 @@ static const char *line_find(const struct question *question, const char *name) 
 static void line_put(const struct question *question, const char *name, json_t *out,
                      const char *key) {
     const char *at = line_find(question, name);
-    if (at) json_object_set_new(out, key, broker_json_text(RT_BYTES(at, strcspn(at, "\r\n"))));
+    if (at) json_object_set_new(out, key, rt_json_text(RT_BYTES(at, strcspn(at, "\r\n"))));
 }
 
 static void number_put(const struct question *question, const char *name, json_t *out,
@@ -62,7 +62,7 @@ static void number_put(const struct question *question, const char *name, json_t
 static json_t *server_json(const struct server *server) {
     const struct question *srvr = &server->srvr, *hlth = &server->hlth;
     json_t *out = json_object();
-    json_object_set_new(out, "server", broker_json_text(rt_bytes_of(server->address)));
+    json_object_set_new(out, "server", rt_json_text(rt_bytes_of(server->address)));
     // A server without a majority answers, but only that it does not serve.
     json_object_set_new(out, "isRunning", json_boolean(srvr->answer.size > 1));
     json_object_set_new(out, "isServing", json_boolean(line_find(srvr, "Mode: ")));

@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_REACH_METADATA_SURVEY_H
 #define GEMINGA_BROKER_SERVICE_REACH_METADATA_SURVEY_H
 
-#include "broker/json.h"
 #include "broker/service/service.h"
+#include "runtime/json/json.h"
 
 struct broker_metadata_survey {
     // Runs once, within 3 s, never before the start has returned. It owns `servers`, a list of one

@@ -66,8 +66,8 @@ static bool may_wait_for_ever(const struct reach_peers *peers, const struct reac
     return peer->probe.ticks >= FORGET_TICKS &&
            json_is_true(json_object_get(peer->record, "steppedAside")) &&
            !json_is_true(json_object_get(peer->record, "lacksBookies")) &&
-           !broker_json_has_text(json_object_get(peer->record, "unreachable"),
-                                 broker_owners_id(peers->service->topics->owners));
+           !rt_json_has_text(json_object_get(peer->record, "unreachable"),
+                             broker_owners_id(peers->service->topics->owners));
 }
 
 void reach_peers_tick(struct reach_peers *peers) {

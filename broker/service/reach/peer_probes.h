@@ -4,11 +4,11 @@
 #ifndef GEMINGA_BROKER_SERVICE_REACH_PEER_PROBES_H
 #define GEMINGA_BROKER_SERVICE_REACH_PEER_PROBES_H
 
-#include "broker/json.h"
 #include "broker/service/reach/probe.h"
 #include "broker/service/rpc/brokers.h"
 #include "broker/service/rpc/remote.h"
 #include "runtime/hash.h"
+#include "runtime/json/json.h"
 
 // A probe has no content. Its answer is one byte: 1 if the broker serves, and reaches the metadata
 // service and its bookies.

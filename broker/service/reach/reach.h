@@ -6,8 +6,8 @@
 #ifndef GEMINGA_BROKER_SERVICE_REACH_REACH_H
 #define GEMINGA_BROKER_SERVICE_REACH_REACH_H
 
-#include "broker/json.h"
 #include "broker/service/service.h"
+#include "runtime/json/json.h"
 
 struct broker_reach_options {
     const char *id, *web_url;  // of this broker; borrowed

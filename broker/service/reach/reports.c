@@ -24,12 +24,12 @@ void reach_reports_write(struct reach_reports *self, const struct reach_report *
     struct rt_buf name = {0}, text = {0};
     broker_remote_own_name(self->peers->service, &name);
     json_t *record = json_pack(
-        "{s:o, s:s, s:o, s:b, s:I, s:b, s:I}", "name", broker_json_text(rt_buf_bytes(&name)),
-        "webUrl", self->web_url, "unreachable",
+        "{s:o, s:s, s:o, s:b, s:I, s:b, s:I}", "name", rt_json_text(rt_buf_bytes(&name)), "webUrl",
+        self->web_url, "unreachable",
         own->unreachable ? json_deep_copy(own->unreachable) : json_array(), "lacksBookies",
         own->lacks_bookies, "silentBookies", (json_int_t)own->silent_bookies, "steppedAside",
         own->is_aside, "beat", (json_int_t)self->beat++);
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     broker_claim_make(&self->claim, rt_buf_bytes(&text));
     json_decref(record);
     rt_buf_fini(&name);
@@ -45,7 +45,7 @@ static void record_take(struct reach_peer *peer, const struct meta_record_op *re
     if (is_known && peer->version == read->version) return;
     json_decref(peer->record);
     peer->record = NULL;
-    RT_IGNORE(broker_json_parse(read->data, &peer->record, NULL));  // invalid: it has no report
+    RT_IGNORE(rt_json_parse(read->data, &peer->record, NULL));  // invalid: it has no report
     peer->made_zxid = read->made_zxid;
     peer->version = read->version;
     if (!is_known) peer->probe.ticks = 0;  // the silence was that of a former process

@@ -22,7 +22,7 @@ bool reach_report_has_problem(const struct reach_report *report) {
 }
 
 static bool misses(const struct reach_report *from, const struct reach_report *to) {
-    return from != to && broker_json_has_text(from->unreachable, to->id);
+    return from != to && rt_json_has_text(from->unreachable, to->id);
 }
 
 static bool is_cut(const struct reach_report *a, const struct reach_report *b) {

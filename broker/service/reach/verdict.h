@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_REACH_VERDICT_H
 #define GEMINGA_BROKER_SERVICE_REACH_VERDICT_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // What a broker says about itself.
 struct reach_report {

@@ -1,4 +1,4 @@
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/service/companions.h"
 #include "meta/client/records.h"
 

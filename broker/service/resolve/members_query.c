@@ -127,7 +127,7 @@ static void record_store(struct members_search *search, const json_t *record, bo
     struct meta_records *records = broker_service_records(search->first);
     struct meta_record_op *op = &search->op;
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     if (is_new)
         meta_record_create(records, op, NUMBERS_PATH, rt_buf_bytes(&text), on_step);
     else
@@ -143,7 +143,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!peers || search->is_late) return search_advance(search);
     if (err && !is_new) return on_step(op, err);
     struct rt_bytes text = is_new ? RT_BYTES_LITERAL("{\"next\":0,\"brokers\":{}}") : op->data;
-    if (broker_json_parse(text, &record, NULL) || !is_number(json_object_get(record, "next")) ||
+    if (rt_json_parse(text, &record, NULL) || !is_number(json_object_get(record, "next")) ||
         !json_is_object(json_object_get(record, "brokers")))
         on_step(op, RT_ECORRUPT);
     else if (numbers_exchange(search, peers, record))

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "broker/config/config.h"
-#include "broker/half_names.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/service/survey.h"
 #include "broker/topic/topic.h"
 
@@ -137,7 +137,7 @@ static void defaults_answer(struct broker_deadline *deadline, rt_err err) {
 static void store_describe(struct offload_storage *storage, const struct broker_namespace *space,
                            struct broker_defaults_query *query) {
     json_t *record = NULL;
-    if (broker_json_parse(rt_buf_bytes(&space->record), &record, NULL)) record = NULL;
+    if (rt_json_parse(rt_buf_bytes(&space->record), &record, NULL)) record = NULL;
     const struct offload_settings *settings =
         offload_settings_of(storage, &(struct offload_layers){.space = record});
     json_decref(record);

@@ -4,8 +4,8 @@
 
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/config/config.h"
-#include "broker/half_names.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/service/queue_names.h"
 #include "broker/service/resolve.h"
 #include "broker/storage/topic_creation.h"

@@ -5,8 +5,8 @@
 
 #include <assert.h>
 
-#include "broker/own_names.h"
-#include "broker/partitions.h"
+#include "broker/names/internal_clients.h"
+#include "broker/records/partitions.h"
 #include "meta/client/records.h"
 
 enum { RETRY_MS = 1000, SUBSCRIPTIONS_WAIT_MS = 250, SUBSCRIPTIONS_ROUNDS_MAX = 240 };

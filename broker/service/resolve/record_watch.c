@@ -3,7 +3,7 @@
 // reader outlives its watch until the metadata client has let go of it.
 #include <assert.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/survey.h"
 #include "broker/storage/log/pages/pages.h"
 #include "broker/topic/topic.h"
@@ -42,7 +42,7 @@ static rt_err whole_decode(struct rt_bytes data, struct broker_topic_record *rec
     json_t *value = NULL;
     if (!whole.count || whole.count > BROKER_PARTITIONS_MAX) return RT_ECORRUPT;
     if (whole.is_deleted) return RT_ENOTFOUND;
-    rt_err err = broker_json_parse(data, &value, NULL);
+    rt_err err = rt_json_parse(data, &value, NULL);
     record->partitions = whole.count;
     record->properties = json_incref(json_object_get(value, "properties"));
     json_decref(value);
@@ -58,7 +58,7 @@ static rt_err log_decode(struct rt_bytes data, struct rt_arena *arena,
     record->properties = json_object();
     for (size_t i = 0; i < info.property_count; i++)
         json_object_set_new(record->properties, rt_arena_text(arena, info.properties[i].key),
-                            broker_json_text(info.properties[i].value));
+                            rt_json_text(info.properties[i].value));
     return RT_OK;
 }
 

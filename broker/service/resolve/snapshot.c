@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/topic/topic.h"
 
 struct broker_topic_snapshot *broker_topic_snapshot_new(void) {

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "broker/restored_names.h"
-#include "broker/topic_identity.h"
+#include "broker/names/restored_topics.h"
+#include "broker/records/topic_identity.h"
 #include "runtime/account.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/machine.h"

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "broker/auth/auth.h"
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
 #include "runtime/accounts/quota.h"
 
 // Without authorization a client can name any number of tenants. Beyond these, only tenants with a

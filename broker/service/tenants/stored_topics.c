@@ -1,7 +1,7 @@
 // Walks over the records of one tenant's topics, and adds them to its use. Partitioned topics come
 // first: they count with all their partitions, whose logs are created only when they are used. A
 // record that cannot be decoded counts as one topic without bytes.
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/tenants/state.h"
 #include "broker/storage/log/pages/pages.h"
 #include "broker/storage/log/shadow_record.h"
@@ -85,7 +85,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 static bool is_counted_as_partition(struct broker_tenant_meter *meter,
                                     const struct broker_name *name) {
     if (name->partition < 0) return false;
-    size_t suffix_size = name->local.size - broker_partitions_local(name).size;
+    size_t suffix_size = name->local.size - broker_name_base_local(name).size;
     const struct meter_figure *whole = meter_figure_find(
         meter->partitions, meter_key_of(RT_BYTES(name->full.data, name->full.size - suffix_size)));
     return whole && (uint64_t)name->partition < whole->value;

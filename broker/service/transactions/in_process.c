@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "broker/coordinators/transactions/coordinators.h"
-#include "broker/pulsar_codes.h"
 #include "broker/service/transactions/calls.h"
+#include "broker/types/pulsar_codes.h"
 
 struct sent_command {
     struct service_txn_call call;

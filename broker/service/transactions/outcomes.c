@@ -1,6 +1,6 @@
 #include "broker/service/transactions/outcomes.h"
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 #include "broker/service/identity.h"
 #include "broker/service/rpc/remote.h"
 
@@ -45,7 +45,7 @@ static void machine_tell(struct broker_service *service, const struct broker_nam
     self->request = request;
     self->call = (struct broker_remote_call){
         .handler = rt_arena_print(&arena, SYSTEM_PREFIX "%s",
-                                  rt_arena_text(&arena, broker_partitions_local(partition))),
+                                  rt_arena_text(&arena, broker_name_base_local(partition))),
         .key = rt_bytes_skip(*outcome->subscription, strlen(MACHINE_PREFIX)),
         .bytes = rt_buf_bytes(&bytes),
         .done = on_delivered};

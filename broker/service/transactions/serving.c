@@ -2,7 +2,7 @@
 #include "broker/service/identity.h"
 #include "broker/service/transactions/calls.h"
 #include "broker/service/transactions/outcomes.h"
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 
 struct serving;
 typedef void serving_step_fn(struct serving *self);

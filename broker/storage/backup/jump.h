@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_JUMP_H
 #define GEMINGA_BROKER_STORAGE_BACKUP_JUMP_H
 
-#include "broker/recovery.h"
+#include "broker/records/recovery.h"
 #include "proto/pulsar/managed_ledger.h"
 
 // Returns the time for which the lost cluster may have gone on.

@@ -5,7 +5,7 @@
 // The tree is that of the backup, with these changes:
 // - The root of the ledgers is new, with a new instance id and without bookies.
 // - The cluster is marked as a copy (broker/storage/offload/custody.h).
-// - It has a new recovery record (broker/recovery.h).
+// - It has a new recovery record (broker/records/recovery.h).
 // - Ledger ids, offsets and transaction ids jump ahead, in proportion to the time since the cut, so
 //   they also pass those of an earlier restore of the same backup.
 // - Topics name no offloaded objects for ledgers that the backup has, and the folders of

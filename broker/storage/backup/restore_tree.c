@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "bookie/client/archive.h"
-#include "broker/recovery.h"
+#include "broker/records/recovery.h"
 #include "broker/storage/backup/jump.h"
 #include "broker/storage/backup/restore.h"
 #include "broker/storage/log/pages/walk.h"

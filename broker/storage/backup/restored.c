@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 enum { NOTE_CLEAR = 1, NOTE_SEALED = 2, NOTE_HEAD_SIZE = 3 };
 
@@ -35,18 +35,17 @@ void backup_restored_encode(const struct backup_restored *restored, struct rt_bu
     for (const struct member *member = members; member < members + MEMBER_COUNT; member++) {
         const void *at = (const char *)restored + member->offset;
         json_object_set_new(object, member->name,
-                            member->is_text
-                                ? broker_json_text(rt_bytes_of(*(const char *const *)at))
-                                : json_integer((json_int_t)(*(const uint64_t *)at)));
+                            member->is_text ? rt_json_text(rt_bytes_of(*(const char *const *)at))
+                                            : json_integer((json_int_t)(*(const uint64_t *)at)));
     }
-    broker_json_print(object, out);
+    rt_json_print(object, out);
     json_decref(object);
 }
 
 rt_err backup_restored_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct backup_restored *restored, struct rt_why *why) {
     json_t *object = NULL;
-    bool is_valid = !broker_json_parse(bytes, &object, NULL);
+    bool is_valid = !rt_json_parse(bytes, &object, NULL);
     for (size_t i = 0; is_valid && i < MEMBER_COUNT; i++) {
         const json_t *value = json_object_get(object, members[i].name);
         void *at = (char *)restored + members[i].offset;

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/pages/internal.h"
 #include "broker/storage/log/record_room.h"
 

@@ -1,7 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/restored_names.h"
+#include "broker/names/restored_topics.h"
 #include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
 

@@ -4,7 +4,7 @@
 // the positions that the source topic's broker sends.
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
 

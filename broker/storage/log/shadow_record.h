@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_STORAGE_LOG_SHADOW_RECORD_H
 #define GEMINGA_BROKER_STORAGE_LOG_SHADOW_RECORD_H
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "runtime/arena.h"
 
 // Property of a shadow topic whose source belongs to another tenant: the role that has created it,

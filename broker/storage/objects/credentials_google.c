@@ -2,10 +2,10 @@
 // service account has signed, or from the metadata service of an instance or pod.
 #include <string.h>
 
-#include "broker/json.h"
 #include "broker/storage/objects/credentials_private.h"
 #include "broker/storage/objects/text.h"
 #include "runtime/digest/sha256.h"
+#include "runtime/json/json.h"
 #include "runtime/text/base64.h"
 
 #define SCOPE "https://www.googleapis.com/auth/devstorage.read_write"
@@ -17,7 +17,7 @@ enum { LIFE_S = 3600, SERVICE_TIMEOUT_MS = 30000, LOCAL_TIMEOUT_MS = 2000 };
 static void token_take(struct credentials *credentials) {
     struct credential_keys *found = &credentials->found;
     json_t *answer = NULL;
-    rt_err err = broker_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL);
+    rt_err err = rt_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL);
     const char *token = err ? NULL : json_string_value(json_object_get(answer, "access_token"));
     uint64_t life_s = (uint64_t)json_integer_value(json_object_get(answer, "expires_in"));
     if (token) {
@@ -54,7 +54,7 @@ static rt_err assertion_add(struct credentials *credentials, const json_t *accou
     json_t *claims = json_pack("{s:s, s:s, s:s, s:I, s:I}", "iss", email, "scope", SCOPE, "aud",
                                audience, "iat", now_s, "exp", now_s + LIFE_S);
     struct rt_buf text = {0}, token = {0};
-    broker_json_print(claims, &text);
+    rt_json_print(claims, &text);
     json_decref(claims);
     rt_base64_encode_url(RT_BYTES_LITERAL("{\"alg\":\"RS256\",\"typ\":\"JWT\"}"), &token);
     rt_buf_print(&token, ".");
@@ -94,7 +94,7 @@ static rt_err account_send(struct credentials *credentials, const json_t *accoun
 static void account_read(struct credentials *credentials, rt_err err) {
     json_t *account = NULL;
     if (!err) {
-        err = broker_json_parse(rt_buf_bytes(&credentials->content), &account, NULL);
+        err = rt_json_parse(rt_buf_bytes(&credentials->content), &account, NULL);
         if (!err) err = account_send(credentials, account);
         if (!err) {
             json_decref(account);

@@ -2,11 +2,11 @@
 // agent of a container, or the metadata service of an instance.
 #include <string.h>
 
-#include "broker/json.h"
 #include "broker/storage/objects/aws_region.h"
 #include "broker/storage/objects/credentials_private.h"
 #include "broker/storage/objects/text.h"
 #include "broker/storage/objects/xml.h"
+#include "runtime/json/json.h"
 
 enum { SERVICE_TIMEOUT_MS = 30000, LOCAL_TIMEOUT_MS = 2000 };
 
@@ -152,7 +152,7 @@ const struct credential_source credential_source_web_identity = {
 static void json_answered(struct credentials *credentials, const char *from) {
     struct credential_keys *found = &credentials->found;
     json_t *answer = NULL;
-    if (!broker_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL)) {
+    if (!rt_json_parse(rt_buf_bytes(&credentials->fetch.answer), &answer, NULL)) {
         const char *expires = json_string_value(json_object_get(answer, "Expiration"));
         keep(&found->key_id, json_string_value(json_object_get(answer, "AccessKeyId")));
         keep(&found->secret, json_string_value(json_object_get(answer, "SecretAccessKey")));

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CREDENTIALS_H
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_CREDENTIALS_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // `policy` may be NULL.
 static inline bool offload_policy_has_credentials(const json_t *policy) {

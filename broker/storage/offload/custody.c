@@ -167,8 +167,8 @@ static void home_note(struct offload_custody *self) {
     if (self->has_noted_home) return;
     struct rt_buf text = {0};
     json_t *record = self->record ? json_copy(self->record) : json_object();
-    json_object_set_new(record, "home", broker_json_text(rt_bytes_of(self->home)));
-    broker_json_print(record, &text);
+    json_object_set_new(record, "home", rt_json_text(rt_bytes_of(self->home)));
+    rt_json_print(record, &text);
     self->is_reading = true;
     offload_storage_hold(self->storage);
     if (self->record)

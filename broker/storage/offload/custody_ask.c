@@ -101,7 +101,7 @@ static void record_write(struct round *self, const json_t *record, bool exists,
                          meta_record_done_fn *done) {
     const struct rt_bytes path = RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH);
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     if (exists)
         meta_record_write(step_begin(self), &self->op, path, rt_buf_bytes(&text), self->op.version,
                           done);

@@ -16,7 +16,7 @@ static void number_set(json_t *object, const char *key, int64_t value) {
 }
 
 static void text_set(json_t *object, const char *key, const char *text) {
-    json_object_set_new(object, key, broker_json_text(rt_bytes_of(text)));
+    json_object_set_new(object, key, rt_json_text(rt_bytes_of(text)));
 }
 
 // Returns the member, which is made empty if it is missing or of another type than `empty`.
@@ -32,7 +32,7 @@ static json_t *member_need(json_t *object, const char *key, json_t *empty) {
 
 json_t *offload_custody_decode(struct rt_bytes bytes) {
     json_t *value = NULL;
-    if (broker_json_parse(bytes, &value, NULL)) return NULL;
+    if (rt_json_parse(bytes, &value, NULL)) return NULL;
     if (json_is_object(value)) return value;
     json_decref(value);
     return NULL;
@@ -60,7 +60,7 @@ void offload_claim_encode(const struct offload_claim *claim, struct rt_buf *out)
     number_set(value, "proof", claim->proof);
     text_set(value, "run", claim->run);
     number_set(value, "time", claim->time_ms);
-    broker_json_print(value, out);
+    rt_json_print(value, out);
     json_decref(value);
 }
 
@@ -85,13 +85,13 @@ int64_t offload_custody_proof(const json_t *record) {
 // A cluster that has never claimed a store has no past that it could share with a rival. And only
 // one process at a time can lock the directory in which a standalone was proven.
 bool offload_custody_needs_proof(const json_t *record, const char *home) {
-    const bool has_stayed = strstr(home, OFFLOAD_HOME_MOUNT) &&
-                            strcmp(broker_json_text_of(record, "prover"), home) == 0;
+    const bool has_stayed =
+        strstr(home, OFFLOAD_HOME_MOUNT) && strcmp(rt_json_text_of(record, "prover"), home) == 0;
     return json_object_get(record, "lineage") && !has_stayed;
 }
 
 static bool is_copy_since(const json_t *record, const char *reason) {
-    return strcmp(broker_json_text_of(json_object_get(record, "copy"), "reason"), reason) == 0;
+    return strcmp(rt_json_text_of(json_object_get(record, "copy"), "reason"), reason) == 0;
 }
 
 bool offload_custody_is_tied(const json_t *record) {
@@ -144,8 +144,8 @@ const char *offload_custody_explain(const json_t *record, const char *home) {
 
 static void list_add(json_t *record, const char *key, const char *text) {
     json_t *list = member_need(record, key, json_array());
-    if (text && !broker_json_has_text(list, text))
-        json_array_append_new(list, broker_json_text(rt_bytes_of(text)));
+    if (text && !rt_json_has_text(list, text))
+        json_array_append_new(list, rt_json_text(rt_bytes_of(text)));
 }
 
 void offload_custody_note_borrowing(json_t *record, const char *instance) {
@@ -217,7 +217,7 @@ struct rt_bytes offload_custody_of_restored(struct rt_bytes record, struct rt_by
     if (!value) value = json_object();
     if (*id) offload_custody_note_borrowing(value, id);
     copy_mark(value, "restored", (int64_t)now_ms);
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     struct rt_bytes result = rt_arena_copy(arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(value);

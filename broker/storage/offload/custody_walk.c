@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "broker/json.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody_internal.h"
 #include "broker/storage/offload/routes.h"
+#include "runtime/json/json.h"
 
 #define ROOT "/managed-ledgers"
 #define DOMAIN "/persistent"
@@ -123,7 +123,7 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     const char *tenant = self->path + strlen(ROOT "/");
     json_t *record = NULL;
     if (!has_answer(self, err)) return;
-    if (err || broker_json_parse(op->data, &record, NULL)) record = NULL;
+    if (err || rt_json_parse(op->data, &record, NULL)) record = NULL;
     const struct offload_layers layers = {.space = record,
                                           .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};
     self->settings = offload_settings_of(self->storage, &layers);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 static struct offload_identities *identities_of(struct meta_record_op *op) {
     struct offload_identities *self = rt_container_of(op, struct offload_identities, record);

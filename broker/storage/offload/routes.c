@@ -217,7 +217,7 @@ enum { SAME_SERVER = 1, SAME_DRIVER = 2, SAME_BUCKET = 4, SAME_PLACE = 7 };
 
 static unsigned likeness_of(struct finding *self, const json_t *broker,
                             const struct offload_settings *recorded) {
-    const char *driver = broker_json_text_of(broker, "managedLedgerOffloadDriver");
+    const char *driver = rt_json_text_of(broker, "managedLedgerOffloadDriver");
     struct offload_settings own;
     offload_settings_of_broker(broker, recorded->driver, &self->arena, &own);
     if (strcmp(own.endpoint, recorded->endpoint) != 0) return 0;

@@ -4,8 +4,8 @@
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_SETTINGS_H
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_SETTINGS_H
 
-#include "broker/json.h"
 #include "runtime/arena.h"
+#include "runtime/json/json.h"
 
 struct offload_settings {
     // Texts are never NULL; "": not set. Without a known driver nothing is offloaded.

@@ -25,7 +25,7 @@ struct offload_settings_item {
 static const struct offload_settings *item_of(struct offload_storage *storage, json_t *merged) {
     struct rt_buf key = {0};
     struct offload_settings_item *item;
-    broker_json_print(merged, &key);
+    rt_json_print(merged, &key);
     HASH_FIND(hh, storage->items, key.data, key.size, item);
     if (!item) {
         item = RT_NEW(struct offload_settings_item);

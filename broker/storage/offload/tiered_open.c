@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/managed.h"
 #include "broker/storage/offload/tiered.h"
 #include "broker/storage/offload/tiered_internal.h"

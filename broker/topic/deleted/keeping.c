@@ -6,8 +6,8 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/origins.h"
 #include "broker/catalog/schemas/schemas.h"
-#include "broker/half_names.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/storage/log/kept/kept.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/rows.h"
@@ -131,7 +131,7 @@ void broker_keeping_begin(struct broker_topic *topic) {
         return;
     }
     json_t *policies = NULL;
-    if (topic->overrides && broker_json_parse(rt_buf_bytes(topic->overrides), &policies, NULL))
+    if (topic->overrides && rt_json_parse(rt_buf_bytes(topic->overrides), &policies, NULL))
         return obstacle_log(topic, "its policies are damaged");
     struct broker_keeping *self = topic->keeping = RT_NEW(struct broker_keeping);
     self->topic = topic;
@@ -190,7 +190,7 @@ static void records_move(struct meta_record_op *op, rt_err err) {
     struct rt_buf text = {0};
     if (err && err != RT_EEXIST) return keeping_end(self, err);
     self->name.deleted_ms = rt_machine_wall_ns(rt_loop_machine(self->topic->loop)) / RT_NS_PER_MS;
-    broker_json_print(self->kept, &text);
+    rt_json_print(self->kept, &text);
     self->name.record_bytes = text.size;
     const struct rt_bytes path = rt_bytes_of(broker_kept_path(&self->name, &self->arena));
     const struct rt_bytes data = rt_arena_copy(&self->arena, rt_buf_bytes(&text));
@@ -245,7 +245,7 @@ static bool needs_credentials(const struct broker_keeping *self) {
 }
 
 static void identity_set(struct broker_keeping *self, const struct meta_record_op *read) {
-    const struct rt_bytes whole = broker_partitions_local(&self->topic->name);
+    const struct rt_bytes whole = broker_name_base_local(&self->topic->name);
     json_object_set_new(self->kept, "madeMs", json_integer(read->made_ms));
     self->name.id = broker_kept_hash(rt_bytes_of(
         rt_arena_print(&self->arena, "%" PRIx64 " %" PRId64 " %" PRId64 " %s", self->name.space,
@@ -346,7 +346,7 @@ static void queue_read(struct broker_keeping *self) {
 // Returns false after ending the keeping.
 static bool object_take(struct broker_keeping *self, rt_err err, const char *key) {
     json_t *object = NULL;
-    if (!err && !broker_json_parse(self->record.data, &object, NULL) && json_is_object(object))
+    if (!err && !rt_json_parse(self->record.data, &object, NULL) && json_is_object(object))
         return json_object_set_new(self->kept, key, object) == 0;
     json_decref(object);
     if (err && err != RT_ENOTFOUND)

@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_TOPIC_DELETED_KEEPING_H
 #define GEMINGA_BROKER_TOPIC_DELETED_KEEPING_H
 
-#include "broker/queue_records.h"
+#include "broker/records/queues.h"
 #include "broker/topic/topic.h"
 
 struct broker_auth;

@@ -1,5 +1,5 @@
 // Acknowledgements of consumers, features and operators.
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 

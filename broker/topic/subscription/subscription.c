@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/batch_front.h"
 #include "broker/topic/events.h"

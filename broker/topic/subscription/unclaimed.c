@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "broker/half_names.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/staging_topics.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/queue_topic.h"
@@ -25,8 +25,8 @@ struct record {
     uint64_t had;        // counts while the topic has no subscription
 };
 
-// A topic has this part if one of the broker's own producers (broker/own_names.h) is the first to
-// write after a load. Their protocol lets a message without a receiver end.
+// A topic has this part if one of the broker's own producers (broker/names/internal_clients.h) is
+// the first to write after a load. Their protocol lets a message without a receiver end.
 struct own_writes {
     struct broker_part part;
     uint64_t before;  // all entries behind it are theirs; UINT64_MAX: another producer has come

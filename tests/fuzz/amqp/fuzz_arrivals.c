@@ -29,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                (struct amqp_record){AMQP_RECORD_BINDING, .source_id = 2, .destination_id = 0x1000});
     rt_base64_encode(rt_bytes_skip(RT_BYTES(data, size), (size_t)(end + 1 - data)), false, &text);
     json_t *value =
-        text.size ? json_pack("{s:o}", "record", broker_json_text(rt_buf_bytes(&text))) : NULL;
+        text.size ? json_pack("{s:o}", "record", rt_json_text(rt_buf_bytes(&text))) : NULL;
     struct amqp_arrival arrival = {.key = (const char *)data, .value = value, .unused_id = 0x2000};
     (void)amqp_arrival_decide(&arrival, &model);
     json_decref(value);

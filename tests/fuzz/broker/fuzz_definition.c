@@ -2,14 +2,14 @@
 // after it has been written.
 #include <assert.h>
 
-#include "broker/definition.h"
-#include "broker/topic_identity.h"
+#include "broker/records/definition.h"
+#include "broker/records/topic_identity.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct broker_definition record, again;
     json_t *json = NULL;
-    if (broker_json_parse(RT_BYTES(data, size), &json, NULL)) return 0;
+    if (rt_json_parse(RT_BYTES(data, size), &json, NULL)) return 0;
     if (!broker_definition_read(json, true, &record)) {
         json_t *written = broker_definition_json(&record, true);
         rt_err err = broker_definition_read(written, true, &again);

@@ -64,7 +64,7 @@ static void metadata_try(const uint8_t *data, size_t size) {
     json_t *decoded = package_metadata_decode(RT_BYTES(data, size));
     if (!decoded) return;
     struct rt_buf json = {0};
-    broker_json_print(decoded, &json);
+    rt_json_print(decoded, &json);
     json_t *sent = package_metadata_parse(rt_buf_bytes(&json));
     if (sent) round_trip_assert(sent);
     json_decref(sent);

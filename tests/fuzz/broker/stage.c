@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/json.h"
 #include "broker/node/listener_table.h"
 #include "broker/node/node.h"
 #include "runtime/backend.h"
+#include "runtime/json/json.h"
 #include "runtime/mem.h"
 #include "runtime/metrics/metrics.h"
 #include "tests/sim/ledger/world.h"

@@ -5,7 +5,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/storage/log/thinning.h"
 #include "tests/sim/managed/user.h"

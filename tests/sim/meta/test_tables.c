@@ -6,9 +6,9 @@
 #include "broker/auth/tables/bucket.h"
 #include "broker/auth/tables/edit.h"
 #include "broker/auth/user.h"
-#include "broker/json.h"
 #include "broker/storage/shared_store.h"
 #include "meta/client/session.h"
+#include "runtime/json/json.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/meta/world.h"
 

@@ -1,7 +1,7 @@
 // A shard whose log has the standing that release 0.4 stored for a standby namespace, and
 // deliveries with doubtful packet ids, which that standing and a recovery leave.
 #include "broker/listeners/mqtt/shard/internal.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "tests/sim/mqtt/scene.h"
 
 #define JOURNAL "/admin/v2/persistent/public/default/" BROKER_SESSIONS_TOPIC

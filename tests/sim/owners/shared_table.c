@@ -115,7 +115,7 @@ void shared_table_split(unsigned broker, struct shared_table_split *asked) {
 json_t *shared_table_bundles(void) {
     json_t *record = NULL;
     cr_assert_eq(record_get("/admin/local-policies/t/n"), RT_OK);
-    cr_assert_eq(broker_json_parse(act.op.data, &record, NULL), RT_OK);
+    cr_assert_eq(rt_json_parse(act.op.data, &record, NULL), RT_OK);
     json_t *bundles = broker_bundles_take(json_object_get(record, "bundles"), 0);
     json_decref(record);
     cr_assert_not_null(bundles);

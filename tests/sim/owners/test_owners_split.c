@@ -107,11 +107,11 @@ static void record_fill(void) {
     json_t *bundles = shared_table_bundles(),
            *record = json_pack("{s:O, s:s}", "bundles", bundles, "x", "");
     struct rt_buf text = {0};
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     memset(padding, 'x', SIZE - text.size);
     json_object_set_new(record, "x", json_string(padding));
     rt_buf_clear(&text);
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     record_write("/admin/local-policies/t/n", (const char *)text.data);
     rt_buf_fini(&text);

@@ -27,7 +27,7 @@ static struct {
 static void role_store(enum standby_state state, int64_t epoch) {
     struct rt_buf text = {0};
     json_t *value = standby_role_json(&(struct standby_role){.state = state, .epoch = epoch});
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     json_decref(value);
     rt_buf_print(&text, "%c", 0);
     (record_get(STANDBY_ROLE_PATH) ? record_put : record_write)(STANDBY_ROLE_PATH,

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "broker/http/call/fields.h"
-#include "broker/json.h"
 #include "broker/service/service.h"
 #include "broker/topic/events.h"
+#include "runtime/json/json.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/handles/places.h"
 
@@ -36,7 +36,7 @@ static bool get(const char *path) {
     answer = NULL;
     if (stage_request("GET", path, "") != 200) return false;
     const char *body = strstr(stage_response(), "\r\n\r\n");
-    CHECK(body && !broker_json_parse(rt_bytes_of(body + 4), &answer, NULL));
+    CHECK(body && !rt_json_parse(rt_bytes_of(body + 4), &answer, NULL));
     return true;
 }
 
@@ -62,7 +62,7 @@ static const json_t *message_of(unsigned number) {
     size_t i;
     int size = snprintf(text, sizeof(text), "%" PRId64 ":%" PRId64, id->ledger, id->entry);
     json_array_foreach(json_object_get(answer, "messages"), i, message) {
-        const char *own = broker_json_text_of(message, "id");
+        const char *own = rt_json_text_of(message, "id");
         if (strncmp(own, text, (size_t)size) == 0 && (!own[size] || own[size] == ':'))
             return message;
     }
@@ -78,7 +78,7 @@ static bool has_event(const json_t *history, const char *name) {
     const json_t *event;
     size_t i;
     json_array_foreach(json_object_get(history, "events"), i, event) {
-        if (strcmp(broker_json_text_of(event, "event"), name) == 0) return true;
+        if (strcmp(rt_json_text_of(event, "event"), name) == 0) return true;
     }
     return false;
 }
@@ -158,7 +158,7 @@ static void message_check(unsigned number) {
     const json_t *history = history_ask(number);
     CHECK(is_complete(answer) && !number_of("scannedEntries"));
     const json_t *state = json_array_get(json_object_get(message_of(number), "subscriptions"), 0);
-    CHECK(strcmp(broker_json_text_of(state, "state"), "acknowledged") == 0);
+    CHECK(strcmp(rt_json_text_of(state, "state"), "acknowledged") == 0);
     bool is_whole = has_event(history, "stored") && has_event(history, "sent") &&
                     has_event(history, "acknowledged");
     CHECK(is_whole || json_array_size(json_object_get(history, "gaps")));
@@ -337,7 +337,7 @@ Test(sim_trace, a_search_without_storage_is_not_complete) {
     index_await();
     stage_run(5000);
     for (unsigned i = 0; i < BOOKIES; i++) rt_sim_crash(world.sim_nodes[i], RT_SIM_KILL);
-    CHECK(key_ask(MESSAGES) && !is_complete(answer) && *broker_json_text_of(answer, "next"));
+    CHECK(key_ask(MESSAGES) && !is_complete(answer) && *rt_json_text_of(answer, "next"));
     for (unsigned i = 0; i < BOOKIES; i++) rt_sim_start(world.sim_nodes[i]);
     stage_run(30000);
     CHECK(is_complete(history_ask(3)) && is_complete(answer));
@@ -378,7 +378,7 @@ Test(sim_trace, events_beyond_the_budget_are_counted_and_become_a_gap) {
     admin_expect("PUT", TOPIC_PATH "/unload", "");
     CHECK(is_complete(history_ask(0)));
     const json_t *gap = json_array_get(json_object_get(history_ask(1), "gaps"), 0);
-    CHECK(strcmp(broker_json_text_of(gap, "reason"), "gapUnderLoad") == 0);
+    CHECK(strcmp(rt_json_text_of(gap, "reason"), "gapUnderLoad") == 0);
     topic_close();
 }
 
@@ -401,7 +401,7 @@ Test(sim_trace, a_search_goes_on_through_the_partitions_of_another_broker) {
         if (is_complete(answer)) break;
         CHECK(answers <= PARTITIONS && found == 2 * (size_t)answers);
         snprintf(path, sizeof(path), TOPIC_PATH "/trace?key=0&limit=2&from=%s",
-                 broker_json_text_of(answer, "next"));
+                 rt_json_text_of(answer, "next"));
     }
     CHECK(found == ROUNDS && is_complete(answer));
     topic_close();

@@ -10,7 +10,7 @@ static void on_done(struct broker_manage_request *request) {
     self->error = result->error;
     self->partitions = result->partitions;
     snprintf(self->why, sizeof(self->why), "%s", result->error ? result->why : "");
-    if (result->value) broker_json_print(result->value, &text);
+    if (result->value) rt_json_print(result->value, &text);
     for (size_t i = 0; i < result->name_count; i++) rt_buf_print(&text, "%s ", result->names[i]);
     if (text.size)
         snprintf(self->text, sizeof(self->text), "%.*s", (int)text.size, (const char *)text.data);
@@ -41,8 +41,7 @@ void managing_start(struct managing *self) {
     } else if (!self->is_unknown) {
         broker_principal_assume_broker(&principal);
     }
-    if (self->json)
-        cr_assert(!broker_json_parse(rt_bytes_of(self->json), &self->request.value, &why));
+    if (self->json) cr_assert(!rt_json_parse(rt_bytes_of(self->json), &self->request.value, &why));
     if (self->topic) self->request.topic = rt_bytes_of(self->topic);
     if (!self->request.tenant) self->request.tenant = "public";
     if (!self->request.space) self->request.space = "default";

@@ -14,7 +14,7 @@ struct managing {
     const char *topic;
     const char *json;       // the request's value; NULL: none
     const char *role;       // NULL: the broker itself, unless one of the next two is set
-    const char *role_list;  // of `role`, as in broker/roles.h; or NULL
+    const char *role_list;  // of `role`, as in broker/types/roles.h; or NULL
     const char *token;      // logs in with it
     bool is_unknown;        // has not logged in
 

@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/names/former_standby.h"
 #include "broker/parts/former_standby/record.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/positions/group_state.h"
-#include "broker/standby_names.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "tests/sim/service/fetching.h"
 
@@ -116,7 +116,7 @@ static void end(void) {
 
 static json_t *parsed(struct rt_bytes text) {
     json_t *record = NULL;
-    cr_assert_eq(broker_json_parse(text, &record, NULL), RT_OK);
+    cr_assert_eq(rt_json_parse(text, &record, NULL), RT_OK);
     return record;
 }
 
@@ -142,7 +142,7 @@ Test(sim_former_standby, the_mode_ends_once_and_a_due_leap_is_made_once) {
     step_run(record_read, RECORD_PATH, NULL);
     json_t *record = parsed(rt_bytes_of(step.text));
     cr_expect_eq(step.record.version, 1);
-    cr_expect_str_empty(broker_json_text_of(record, "active"));
+    cr_expect_str_empty(rt_json_text_of(record, "active"));
     cr_expect(member(record, "epoch") == 101 && member(record, "leapEpoch") == 100);
     cr_expect(member(record, "forcedEpoch") == 100 && member(record, "pastBeats") == 7);
     cr_expect(json_is_true(json_object_get(record, "isPeerAway")));

@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/json.h"
 #include "broker/service/identity.h"
 #include "broker/service/manage/table_edits.h"
+#include "runtime/json/json.h"
 #include "tests/sim/service/stage.h"
 
 #define HASH "\"hash\":\"kI3GCu/VYOznowmDRklsJZ7pGSzsEKWuMfQbCOxl0lLGiehy\""  // of "123456"
@@ -51,7 +51,7 @@ static void edit_start(struct broker_service *own) {
     struct broker_principal broker;
     test.edit =
         (struct broker_manage_request){.action = BROKER_MANAGE_EDIT_USERS, .done = on_edited};
-    cr_assert(!broker_json_parse(rt_bytes_of(test.edits), &test.edit.value, NULL));
+    cr_assert(!rt_json_parse(rt_bytes_of(test.edits), &test.edit.value, NULL));
     broker_principal_init(&broker, own, NULL);
     broker_principal_assume_broker(&broker);
     broker_manage_start(&test.edit, &broker);

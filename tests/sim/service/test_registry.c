@@ -47,8 +47,7 @@ static json_t *answer_take(struct rt_http_client *http, rt_err err) {
     const int status = err ? 0 : http->response.status;
     cr_assert(!status || status == 200 || status >= 500, "seed %u: %s", run.seed,
               rt_http_response_text(&http->response));
-    if (status == 200)
-        cr_assert(!broker_json_parse(rt_buf_bytes(&http->response.body), &answer, NULL));
+    if (status == 200) cr_assert(!rt_json_parse(rt_buf_bytes(&http->response.body), &answer, NULL));
     rt_http_response_fini(&http->response);
     return answer;
 }
@@ -135,7 +134,7 @@ static void on_read(struct rt_http_client *http, rt_err err) {
     size_t i;
     cr_assert(versions, "seed %u: the registry does not answer", run.seed);
     json_array_foreach(versions, i, version) {
-        const char *text = strstr(broker_json_text_of(version, "schema"), "\"tag\":\"");
+        const char *text = strstr(rt_json_text_of(version, "schema"), "\"tag\":\"");
         const unsigned long name = strtoul(text + strlen("\"tag\":\""), NULL, 10);
         const json_int_t id = json_integer_value(json_object_get(version, "id"));
         cr_assert(!stored[name] && id == (json_int_t)i + 1 &&

@@ -12,7 +12,7 @@ static const char space_text[] =
 static json_t *parse(const char *text) {
     struct rt_why why;
     json_t *value = NULL;
-    cr_assert_eq(broker_json_parse(rt_bytes_of(text), &value, &why), RT_OK);
+    cr_assert_eq(rt_json_parse(rt_bytes_of(text), &value, &why), RT_OK);
     return value;
 }
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "broker/auth/origins.h"
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 static void unite(json_t **value, const char *text, bool is_in_letters) {
     json_t *added = json_pack("{sb}", text, is_in_letters);
@@ -30,7 +30,7 @@ Test(origins, the_stricter_form_of_an_origin_stays) {
     unite(&value, "persistent://t/n/b", false);
     unite(&value, "persistent://t/n/b", true);
     unite(&value, "persistent://t/n/a", true);
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&text), rt_bytes_of(golden)));
     cr_expect(covers(value, "persistent://t/n/a", "t/n", true));
     cr_expect(!covers(value, "persistent://t/n/a", "t/n", false));

@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/definition.h"
-#include "broker/topic_identity.h"
+#include "broker/records/definition.h"
+#include "broker/records/topic_identity.h"
 
 static const char golden[] =
     "{\"format\":1,\"kind\":\"topics\",\"key\":\"orders\",\"form\":\"set\",\"value\":{\"kafka."
@@ -14,7 +14,7 @@ static const char golden[] =
 
 static json_t *parsed(const char *text) {
     json_t *json = NULL;
-    cr_assert_eq(broker_json_parse(rt_bytes_of(text), &json, NULL), RT_OK);
+    cr_assert_eq(rt_json_parse(rt_bytes_of(text), &json, NULL), RT_OK);
     return json;
 }
 
@@ -28,7 +28,7 @@ Test(broker_definition, golden_record_is_read_and_written_again) {
     broker_definition_name(record.kind, record.key, name);
     cr_expect_str_eq(name, "def.r.bDY_be1AsRpQuhDNjSNpTg");
     json_t *again = broker_definition_json(&record, true);
-    broker_json_print(again, &text);
+    rt_json_print(again, &text);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&text), rt_bytes_of(golden)));
     rt_buf_fini(&text);
     json_decref(again);
@@ -51,7 +51,7 @@ Test(broker_definition, truncated_and_incomplete_records_are_refused) {
     struct broker_definition record;
     for (size_t size = 0; size < strlen(golden); size++) {
         json_t *json = NULL;
-        cr_expect(broker_json_parse(RT_BYTES(golden, size), &json, NULL) ||
+        cr_expect(rt_json_parse(RT_BYTES(golden, size), &json, NULL) ||
                   broker_definition_read(json, true, &record));
     }
     for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++) {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/listeners/pulsar/front/client.h"
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 
 enum { SHARDS = 3, MAIN = 1 };
 

@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 
 enum { SHARDS = 4 };
 

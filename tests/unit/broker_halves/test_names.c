@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 
 Test(halves_names, a_name_says_its_role_and_its_target) {
     static const struct {

@@ -129,7 +129,7 @@ Test(standby_formats, each_state_of_a_role_is_read_again) {
         struct standby_role read = {.state = STANDBY_UNPAIRED};
         struct rt_buf text = {0};
         json_t *value = standby_role_json(&role);
-        broker_json_print(value, &text);
+        rt_json_print(value, &text);
         cr_assert_eq(standby_role_decode(RT_BYTES(text.data, text.size / 2), &read), RT_ECORRUPT);
         cr_assert_eq(standby_role_decode(rt_buf_bytes(&text), &read), RT_OK);
         json_t *again = standby_role_json(&read);

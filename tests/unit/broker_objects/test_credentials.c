@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 #include "runtime/real/real.h"
 #include "runtime/text/base64.h"
 #include "tests/unit/broker_objects/user.h"
@@ -400,7 +400,7 @@ static const char *account_file(void) {
     json_t *account = json_pack("{s:s, s:s%, s:s}", "client_email", "a@b", "private_key", key,
                                 (size_t)size, "token_uri", url);
     struct rt_buf text = {0};
-    broker_json_print(account, &text);
+    rt_json_print(account, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     const char *path = file_with((const char *)text.data);
     rt_buf_fini(&text);

@@ -97,9 +97,9 @@ Test(offload_custody, a_restored_cluster_is_a_copy_and_inherits_only_by_an_adopt
     json_t *record = offload_custody_decode(
         offload_custody_of_restored(RT_BYTES(NULL, 0), RT_BYTES_LITERAL("id"), 1, &arena));
     cr_expect_eq(offload_custody_judge(record, "a"), OFFLOAD_CUSTODY_COPY);
-    cr_expect_not(broker_json_has_text(json_object_get(record, "formers"), "id"));
+    cr_expect_not(rt_json_has_text(json_object_get(record, "formers"), "id"));
     offload_custody_note_adoption(record, "a", 2);
-    cr_expect(broker_json_has_text(json_object_get(record, "formers"), "id"));
+    cr_expect(rt_json_has_text(json_object_get(record, "formers"), "id"));
     json_decref(record);
     rt_arena_fini(&arena);
 }

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "bookie/client/archive.h"
-#include "broker/recovery.h"
+#include "broker/records/recovery.h"
 #include "broker/storage/backup/restore.h"
 #include "broker/storage/log/pages/pages.h"
 #include "runtime/mem.h"

@@ -32,7 +32,7 @@ static json_t *report_of(const struct broker_registration *registration) {
     struct rt_buf record = {0};
     json_t *value = NULL;
     broker_registration_report(registration, &load, &record);
-    cr_assert(!broker_json_parse(rt_buf_bytes(&record), &value, NULL));
+    cr_assert(!rt_json_parse(rt_buf_bytes(&record), &value, NULL));
     rt_buf_fini(&record);
     return value;
 }
@@ -91,7 +91,7 @@ Test(broker_registration, both_registrations_have_the_addresses_of_other_protoco
     broker_registration_look(&registration, "1", 0, &texts[1]);
     broker_registration_sign(&registration, &texts[2]);
     for (size_t i = 0; i < 3; i++)
-        cr_assert(!broker_json_parse(rt_buf_bytes(&texts[i]), &records[i], NULL));
+        cr_assert(!rt_json_parse(rt_buf_bytes(&texts[i]), &records[i], NULL));
     for (size_t i = 0; i < 2; i++) {
         cr_expect(broker_records_name_one_broker(records[i], records[2]));
         cr_expect_not(broker_urls_read_protocol(records[i], "mqtt", &arena, &urls));

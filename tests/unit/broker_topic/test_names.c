@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
-#include "broker/kafka_names.h"
-#include "broker/names.h"
+#include "broker/names/kafka.h"
+#include "broker/names/topic.h"
 
 static rt_err parse(const char *given, struct rt_buf *full, struct broker_name *name) {
     rt_buf_clear(full);

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 
 Test(broker_partitions, partition_count_and_deletion_are_read_from_json) {
     static const char text[] =

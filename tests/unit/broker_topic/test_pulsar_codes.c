@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/pulsar_codes.h"
+#include "broker/types/pulsar_codes.h"
 
 Test(broker_pulsar_codes, each_reason_has_a_code_and_a_name_of_its_own) {
     for (enum broker_reason reason = 1; reason < BROKER_REASONS; reason++) {

@@ -39,7 +39,7 @@ static char *encoded(const char *json, bool is_global, struct rt_buf *more) {
     json_t *policies = NULL;
     rt_err err = broker_name_parse(RT_BYTES_LITERAL("persistent://public/default/t1"), &topic);
     cr_assert_eq(err, RT_OK);
-    cr_assert_eq(broker_json_parse(rt_bytes_of(json), &policies, NULL), RT_OK);
+    cr_assert_eq(rt_json_parse(rt_bytes_of(json), &policies, NULL), RT_OK);
     err = topic_event_encode(&schema, &topic, "standalone", is_global, policies, &value, more);
     cr_assert_eq(err, RT_OK);
     for (size_t i = 0; i < value.size; i++) rt_buf_print(&hex, "%02x", value.data[i]);
@@ -150,9 +150,9 @@ Test(broker_topic_policies, policies_unknown_to_pulsar_are_kept_beside_the_event
 
 static void merges(const char *local, const char *global, const char *expected) {
     json_t *a = NULL, *b = NULL, *c = NULL;
-    cr_assert(!broker_json_parse(rt_bytes_of(local), &a, NULL) &&
-              !broker_json_parse(rt_bytes_of(global), &b, NULL) &&
-              !broker_json_parse(rt_bytes_of(expected), &c, NULL));
+    cr_assert(!rt_json_parse(rt_bytes_of(local), &a, NULL) &&
+              !rt_json_parse(rt_bytes_of(global), &b, NULL) &&
+              !rt_json_parse(rt_bytes_of(expected), &c, NULL));
     json_t *merged = topic_policies_merge(a, b);
     char *text = json_dumps(merged, JSON_COMPACT);
     cr_assert(json_equal(merged, c), "%s", text);

@@ -190,13 +190,13 @@ static const char *moved(const char *first) {
     hand_in_turn(&hand, close_run, &turn);
     hand_machine_fini(&hand);
     rt_buf_clear(&text);
-    broker_json_print(event, &text);
+    rt_json_print(event, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     return (const char *)text.data;
 }
 
 static void event_begin(const char *text) {
-    cr_assert_eq(broker_json_parse(rt_bytes_of(text), &event, NULL), RT_OK);
+    cr_assert_eq(rt_json_parse(rt_bytes_of(text), &event, NULL), RT_OK);
 }
 
 Test(policy_migration, keeps_policies_that_only_the_event_has) {
@@ -217,11 +217,11 @@ Test(policy_migration, a_policy_removed_meanwhile_stays_removed) {
 static const char *edited(bool keeps_others) {
     static struct rt_buf text;
     json_t *left = NULL;
-    cr_assert_eq(broker_json_parse(rt_bytes_of(record), &left, NULL), RT_OK);
+    cr_assert_eq(rt_json_parse(rt_bytes_of(record), &left, NULL), RT_OK);
     json_object_del(left, "c");
     if (!keeps_others) topic_policies_clear(left);
     rt_buf_clear(&text);
-    broker_json_print(left, &text);
+    rt_json_print(left, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     json_decref(left);
     version++;

@@ -40,7 +40,7 @@ static void question_answer(struct health_question *question, const struct answe
         if (!odd[i].times || seen[i] <= odd[i].after + odd[i].times) answer = &odd[i];
     }
     question->status = answer->status;
-    cr_assert(!broker_json_parse(rt_bytes_of(answer->text), &question->answer, NULL));
+    cr_assert(!rt_json_parse(rt_bytes_of(answer->text), &question->answer, NULL));
 }
 
 Test(health, each_answer_gives_its_state_and_finding) {
@@ -98,8 +98,8 @@ Test(health, each_answer_gives_its_state_and_finding) {
         }
         json_t *report = health_survey_end(&survey, 1);
         const json_t *problems = json_object_get(report, "problems");
-        cr_expect_str_eq(broker_json_text_of(report, "state"), rows[i].state, "row %zu", i);
-        cr_expect_str_eq(broker_json_text_of(json_array_get(problems, 0), "kind"), rows[i].kind,
+        cr_expect_str_eq(rt_json_text_of(report, "state"), rows[i].state, "row %zu", i);
+        cr_expect_str_eq(rt_json_text_of(json_array_get(problems, 0), "kind"), rows[i].kind,
                          "row %zu", i);
         cr_expect_leq(json_array_size(problems), 1, "row %zu", i);
         json_decref(report);
@@ -119,9 +119,9 @@ static void view_expect(const char *members, const char *problem, const char *no
     }
     json_t *report = health_survey_end(&survey, 1);
     const json_t *first = json_array_get(json_object_get(report, "problems"), 0);
-    cr_expect_str_eq(broker_json_text_of(first, "kind"), problem, "%s", members);
+    cr_expect_str_eq(rt_json_text_of(first, "kind"), problem, "%s", members);
     first = json_array_get(json_object_get(report, "notes"), 0);
-    cr_expect_str_eq(broker_json_text_of(first, "kind"), note, "%s", members);
+    cr_expect_str_eq(rt_json_text_of(first, "kind"), note, "%s", members);
     json_decref(report);
 }
 

@@ -8,7 +8,7 @@ enum { NOW_MS = 10000000 };
 static json_t *json_of(const char *text) {
     struct rt_why why;
     json_t *value = NULL;
-    cr_assert(!broker_json_parse(rt_bytes_of(text), &value, &why), "%s", why.text);
+    cr_assert(!rt_json_parse(rt_bytes_of(text), &value, &why), "%s", why.text);
     return value;
 }
 

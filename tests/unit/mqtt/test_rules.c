@@ -1,10 +1,10 @@
 // Rules, permissions and the conversion of messages. JSON is written with ' in place of ".
 #include <criterion/criterion.h>
 
-#include "broker/json.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
 #include "broker/listeners/mqtt/rules/former.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
+#include "runtime/json/json.h"
 
 #define HERE "persistent://t/n/"
 #define B(text) rt_bytes_of(text)
@@ -262,7 +262,7 @@ static void load_after_changes(unsigned count, size_t bytes_max) {
         (void)mqtt_former_rules_trim(document, B("t/n"), bytes_max);
     }
     cr_assert_leq(json_array_size(json_object_get(document, "formerRules")), MQTT_FORMER_RULES_MAX);
-    broker_json_print(document, &text);
+    rt_json_print(document, &text);
     cr_assert_leq(text.size, bytes_max + 1);
     text.data[text.size - 1] = '\0';
     load((const char *)text.data + 1);
@@ -291,7 +291,7 @@ Test(mqtt_permissions, a_forgotten_list_leaves_its_setter_and_namespaces) {
     json_object_del(document, "rules");
     json_object_del(document, "rulesSetBy");
     cr_assert_eq(mqtt_former_rules_trim(document, B("t/n"), 0), 2);
-    broker_json_print(document, &text);
+    rt_json_print(document, &text);
     for (size_t i = 0; i < text.size; i++) text.data[i] = text.data[i] == '"' ? '\'' : text.data[i];
     cr_assert(rt_bytes_equal(rt_buf_bytes(&text), B(sources)));
     text.data[text.size - 1] = '\0';

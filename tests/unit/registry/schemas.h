@@ -117,7 +117,7 @@ static inline void value_expect(const struct registry_schema *schema, struct rt_
     struct rt_arena arena = {0};
     struct rt_buf text = {0};
     json_t *value = schema->format->decode(schema, data);
-    broker_json_print(value, &text);
+    rt_json_print(value, &text);
     cr_assert(expected ? rt_bytes_equal(rt_buf_bytes(&text), unquoted(&arena, expected)) : !value,
               "%.*s", (int)text.size, (const char *)text.data);
     json_decref(value);

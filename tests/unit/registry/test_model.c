@@ -8,7 +8,7 @@ static struct registry_key record_put(struct registry_model *model, json_t *reco
     struct rt_buf text = {0};
     json_object_set_new(record, "format", json_integer(REGISTRY_RECORD_FORMAT));
     const struct registry_key key = registry_key_of(record);
-    broker_json_print(record, &text);
+    rt_json_print(record, &text);
     registry_model_update(model, key.text, rt_buf_bytes(&text), true);
     rt_buf_fini(&text);
     json_decref(record);

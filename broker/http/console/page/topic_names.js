@@ -34,7 +34,7 @@ export function offsetAddressOf(full, partition, offset) {
     return `${addressOf(full, "messages")}&partition=${partition}&offset=${offset}&order=oldest`;
 }
 
-// Kafka's topic "orders-partition-0" is the topic "orders-partition=0" (broker/kafka_names.h).
+// Kafka's topic "orders-partition-0" is the topic "orders-partition=0" (broker/names/kafka.h).
 const signed = (name, sign) => name.replace(/([^/]-partition)[-=](0|[1-9]\d*)$/, (all, front, number) => (Number(number) < 2 ** 31 ? front + sign + number : all));
 export const fromKafkaName = (name) => signed(name, "=");
 export const toKafkaName = (name) => signed(name, "-");

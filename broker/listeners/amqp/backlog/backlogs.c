@@ -5,7 +5,7 @@
 
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/topology/topology.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/service/backlogs/removal.h"
 #include "runtime/machine.h"
 

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "proto/decimal.h"
 #include "runtime/machine.h"
 #include "runtime/text/base64.h"

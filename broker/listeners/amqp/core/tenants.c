@@ -1,5 +1,5 @@
 #include "broker/listeners/amqp/core/tenants.h"
-#include "broker/tenant_name.h"
+#include "broker/names/tenant.h"
 
 #include <assert.h>
 

@@ -4,9 +4,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "broker/json_size.h"
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/management/values.h"
+#include "broker/types/admin_reply.h"
+#include "runtime/json/size.h"
 
 enum { ROLE_CALLS_MAX = 256, BODIES_BYTES_MAX = 2 * AMQP_CALL_BODY_BYTES_MAX };
 enum { JSON_VALUE_BYTES = 100, SMALL_BODY_BYTES = 64 << 10 };
@@ -33,7 +34,7 @@ static void on_released(struct rt_work *work) {
 static void values_release(struct rt_work *work) {
     struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
     if (call->is_of_port && call->answer) {
-        broker_json_print(call->answer, &call->printed);
+        rt_json_print(call->answer, &call->printed);
         json_decref(call->answer);
         call->answer = NULL;
     }
@@ -189,7 +190,7 @@ struct rt_bytes amqp_call_exchange(const struct amqp_call *call, const char *arg
 struct rt_bytes amqp_call_admit_json(struct amqp_call *call, size_t values_max) {
     struct rt_charge *charge = &call->body_charge;
     const struct rt_bytes text = amqp_text_to_utf8(call->text, &call->arena);
-    size_t values = broker_json_count_values(text);
+    size_t values = rt_json_count_values(text);
     size_t bytes = call->arena.used_bytes + 2 * text.size + values * JSON_VALUE_BYTES;
     if (values > values_max)
         amqp_call_refuse(call, 400, "the body has more than %zu JSON values", values_max);
@@ -202,7 +203,7 @@ struct rt_bytes amqp_call_admit_json(struct amqp_call *call, size_t values_max) 
 
 static void body_parse(struct amqp_call *call) {
     struct rt_why why;
-    const struct rt_bytes text = amqp_call_admit_json(call, BROKER_JSON_VALUES_MAX);
+    const struct rt_bytes text = amqp_call_admit_json(call, RT_JSON_VALUES_MAX);
     if (call->reason) return;
     call->body = amqp_call_keep(call, text.size ? amqp_object_parse(text, &why) : json_object());
     if (!call->body) amqp_call_refuse(call, 400, "%s", why.text);

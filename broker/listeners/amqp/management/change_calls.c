@@ -49,7 +49,7 @@ void amqp_call_change(struct amqp_call *call, const struct amqp_change_request *
 
 static struct amqp_change_request body_read(struct amqp_call *call, enum amqp_action action) {
     struct amqp_members members = {.object = call->body, .arena = &call->arena};
-    json_object_set_new(call->body, "name", broker_json_text(amqp_call_name(call)));
+    json_object_set_new(call->body, "name", rt_json_text(amqp_call_name(call)));
     struct amqp_change_request request = amqp_object_read(&members, action);
     if (members.fault) amqp_call_refuse(call, 400, "%s", members.fault);
     return request;
@@ -89,9 +89,8 @@ const struct amqp_operation amqp_delete_exchange = {AMQP_RIGHT_READ,
 
 static struct amqp_change_request binding_read(struct amqp_call *call) {
     const char *kind = amqp_call_argument(call, "exchange") ? "exchange" : "queue";
-    json_object_set_new(call->body, "source", broker_json_text(amqp_call_exchange(call, "source")));
-    json_object_set_new(call->body, "destination",
-                        broker_json_text(amqp_call_exchange(call, kind)));
+    json_object_set_new(call->body, "source", rt_json_text(amqp_call_exchange(call, "source")));
+    json_object_set_new(call->body, "destination", rt_json_text(amqp_call_exchange(call, kind)));
     json_object_set_new(call->body, "destination_type", json_string(kind));
     return body_read(call, AMQP_BIND);
 }

@@ -11,7 +11,7 @@ static void sentence_add(json_t *list, const struct amqp_definition *item, const
     struct rt_buf text = {0};
     rt_buf_print(&text, "%s[%zu] '%.*s': %s", item->section, item->position,
                  AMQP_TEXT(item->request.name), reason);
-    json_array_append_new(list, broker_json_text(rt_buf_bytes(&text)));
+    json_array_append_new(list, rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&text);
 }
 
@@ -45,7 +45,7 @@ static size_t space_index(struct amqp_definitions *file, struct amqp_members *me
             index = json_integer((json_int_t)json_array_size(file->spaces));
             json_object_setn_new_nocheck(file->space_indexes, (const char *)space.data, space.size,
                                          index);
-            json_array_append_new(file->spaces, broker_json_text(rt_buf_bytes(&space)));
+            json_array_append_new(file->spaces, rt_json_text(rt_buf_bytes(&space)));
             json_array_append_new(file->vhosts, json_stringn((const char *)vhost.data, vhost.size));
         }
         if (!json_equal(json_array_get(file->vhosts, (size_t)json_integer_value(index)),
@@ -79,7 +79,7 @@ static void vhost_read(struct amqp_definitions *file, struct amqp_definition *it
         return amqp_definition_leave_out(item, file->notes,
                                          "its default queue type is not imported");
     json_object_set_new(file->declared, default_key(file, item->space),
-                        broker_json_text(item->request.type));
+                        rt_json_text(item->request.type));
 }
 
 // OBJECTS
@@ -258,7 +258,7 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
                             "not imported, since its password is well known and would log in from "
                             "any host; 'geminga users add guest' sets one");
     }
-    if (broker_json_has_text(json_object_get(edit, "tags"), "administrator"))
+    if (rt_json_has_text(json_object_get(edit, "tags"), "administrator"))
         sentence_add(file->notes, item,
                      "the tag administrator holds for the vhosts in which the user has a "
                      "permission; users and vhosts need a superuser");

@@ -59,7 +59,7 @@ static void row_end(struct page *page, json_t *row) {
     json_object_set(row, "vhost", page->vhost);
     json_object_set(row, "node", page->node);
     if (page->rows++) rt_buf_print(page->out, ",");
-    broker_json_print(row, page->out);
+    rt_json_print(row, page->out);
     json_decref(row);
 }
 
@@ -89,7 +89,7 @@ static void exchanges_list(struct page *page) {
         for (const struct amqp_exchange *at = NULL; (at = amqp_exchange_next(vhost, at));) {
             if (!at->published || !row_begin(page, at->name)) continue;
             json_t *row = amqp_meters_exchange_json(page->server, amqp_vhost_space(vhost), at);
-            json_object_set_new(row, "name", broker_json_text(at->name));
+            json_object_set_new(row, "name", rt_json_text(at->name));
             row_end(page, row);
         }
     }
@@ -105,9 +105,9 @@ static void sessions_list(struct page *page, const struct amqp_session_visitor *
 static json_t *peer_json(const struct amqp_connection_facts *connection) {
     const char *colon = strrchr(connection->peer, ':');
     return json_pack("{s:s, s:o, s:i, s:o}", "name", connection->name, "peer_host",
-                     broker_json_text(rt_host_of_id(rt_bytes_of(connection->peer))), "peer_port",
+                     rt_json_text(rt_host_of_id(rt_bytes_of(connection->peer))), "peer_port",
                      colon ? (int)strtol(colon + 1, NULL, 10) : 0, "user",
-                     broker_json_text(connection->user));
+                     rt_json_text(connection->user));
 }
 
 static bool on_connection(void *owner, const struct amqp_connection_facts *facts) {
@@ -170,12 +170,11 @@ static void on_channel(void *owner, const struct amqp_channel_facts *facts) {
 static void on_consumer(void *owner, const struct amqp_subscriber_facts *facts) {
     struct page *page = owner;
     if (!row_begin(page, facts->queue)) return;
-    json_t *row = json_pack("{s:o, s:{s:o, s:O}, s:b, s:b, s:b, s:o, s:o}", "consumer_tag",
-                            broker_json_text(facts->tag), "queue", "name",
-                            broker_json_text(facts->queue), "vhost", page->vhost, "ack_required",
-                            facts->needs_acks, "exclusive", facts->is_exclusive, "active", true,
-                            "arguments", amqp_table_json(facts->arguments), "channel_details",
-                            channel_json(page, facts->channel));
+    json_t *row = json_pack(
+        "{s:o, s:{s:o, s:O}, s:b, s:b, s:b, s:o, s:o}", "consumer_tag", rt_json_text(facts->tag),
+        "queue", "name", rt_json_text(facts->queue), "vhost", page->vhost, "ack_required",
+        facts->needs_acks, "exclusive", facts->is_exclusive, "active", true, "arguments",
+        amqp_table_json(facts->arguments), "channel_details", channel_json(page, facts->channel));
     amqp_member_set_count(row, "prefetch_count", facts->prefetch);
     amqp_member_set_count(row, "consumer_timeout", facts->timeout_ms);
     amqp_member_set_count(row, "messages_unacknowledged", facts->unacknowledged);

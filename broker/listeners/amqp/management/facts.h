@@ -11,8 +11,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_FACTS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_FACTS_H
 
-#include "broker/json.h"
 #include "broker/listeners/amqp/core/server.h"
+#include "runtime/json/json.h"
 
 // What a question can be about. "name" selects a queue, an exchange or a connection.
 #define AMQP_ABOUT_QUEUES "queues"

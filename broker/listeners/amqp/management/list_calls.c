@@ -11,7 +11,7 @@
 static void exchange_add(const struct amqp_scope *scope, const struct amqp_exchange *exchange) {
     const struct amqp_policy *policy = amqp_exchange_policy(exchange);
     json_t *row = amqp_exchange_json(exchange, scope->name);
-    if (policy) json_object_set_new(row, "policy", broker_json_text(policy->name));
+    if (policy) json_object_set_new(row, "policy", rt_json_text(policy->name));
     json_array_append_new(scope->call->rows, row);
 }
 
@@ -170,7 +170,7 @@ static void policy_export(json_t *file, const struct amqp_policy *policy, const 
     json_object_del(value, "name");
     section_append(file, "parameters",
                    json_pack("{s:s*, s:s, s:o, s:o}", "vhost", name, "component", "operator_policy",
-                             "name", broker_json_text(policy->name), "value", value));
+                             "name", rt_json_text(policy->name), "value", value));
 }
 
 static void vhost_export(json_t *file, const struct amqp_vhost *vhost, const char *name) {

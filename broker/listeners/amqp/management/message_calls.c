@@ -114,8 +114,7 @@ static void payload_add(json_t *row, struct rt_bytes payload, bool wants_base64)
     struct rt_buf encoded = {0};
     bool is_text = !wants_base64 && rt_utf8_valid_size(payload) == payload.size;
     if (!is_text) rt_base64_encode(payload, false, &encoded);
-    json_object_set_new(row, "payload",
-                        broker_json_text(is_text ? payload : rt_buf_bytes(&encoded)));
+    json_object_set_new(row, "payload", rt_json_text(is_text ? payload : rt_buf_bytes(&encoded)));
     json_object_set_new(row, "payload_encoding", json_string(is_text ? "string" : "base64"));
     rt_buf_fini(&encoded);
 }
@@ -135,8 +134,8 @@ static void on_delivered(void *context, struct amqp_held *held,
     size_t size =
         message->body.size < getting->payload_max ? message->body.size : getting->payload_max;
     json_t *row = json_pack("{s:b, s:o, s:o, s:o}", "redelivered", event->delivery.is_redelivered,
-                            "exchange", broker_json_text(message->exchange), "routing_key",
-                            broker_json_text(message->routing_key), "properties",
+                            "exchange", rt_json_text(message->exchange), "routing_key",
+                            rt_json_text(message->routing_key), "properties",
                             amqp_properties_json(properties));
     amqp_member_set_count(row, "payload_bytes", message->body.size);
     amqp_member_set_count(row, "message_count", event->messages);

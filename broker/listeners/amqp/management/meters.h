@@ -4,8 +4,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_METERS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_METERS_H
 
-#include "broker/json.h"
 #include "broker/listeners/amqp/topology/vhost.h"
+#include "runtime/json/json.h"
 
 void amqp_meters_open(struct amqp_server *server);
 void amqp_meters_close(struct amqp_server *server);

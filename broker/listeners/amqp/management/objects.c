@@ -20,34 +20,33 @@ json_t *amqp_vhost_json(const char *name, const char *queue_type, struct rt_byte
 }
 
 json_t *amqp_exchange_json(const struct amqp_exchange *exchange, const char *vhost) {
-    return json_pack("{s:o, s:s*, s:o, s:b, s:b, s:b, s:o}", "name",
-                     broker_json_text(exchange->name), "vhost", vhost, "type",
-                     broker_json_text(exchange->type), "durable", exchange->is_durable,
-                     "auto_delete", exchange->is_auto_delete, "internal", exchange->is_internal,
-                     "arguments", amqp_table_json(exchange->arguments));
+    return json_pack("{s:o, s:s*, s:o, s:b, s:b, s:b, s:o}", "name", rt_json_text(exchange->name),
+                     "vhost", vhost, "type", rt_json_text(exchange->type), "durable",
+                     exchange->is_durable, "auto_delete", exchange->is_auto_delete, "internal",
+                     exchange->is_internal, "arguments", amqp_table_json(exchange->arguments));
 }
 
 json_t *amqp_queue_json(const struct amqp_queue_definition *queue, const char *vhost) {
     json_t *arguments = amqp_table_json(queue->arguments);
     json_object_set_new(arguments, "x-queue-type",
                         json_string(amqp_queue_type_name(&queue->terms)));
-    return json_pack("{s:o, s:s*, s:b, s:b, s:o}", "name", broker_json_text(queue->address.name),
+    return json_pack("{s:o, s:s*, s:b, s:b, s:o}", "name", rt_json_text(queue->address.name),
                      "vhost", vhost, "durable", queue->is_durable, "auto_delete",
                      queue->is_auto_delete, "arguments", arguments);
 }
 
 json_t *amqp_binding_json(const struct amqp_binding *binding, const char *vhost) {
-    return json_pack("{s:o, s:s*, s:o, s:s, s:o, s:o}", "source", broker_json_text(binding->source),
-                     "vhost", vhost, "destination", broker_json_text(binding->destination),
+    return json_pack("{s:o, s:s*, s:o, s:s, s:o, s:o}", "source", rt_json_text(binding->source),
+                     "vhost", vhost, "destination", rt_json_text(binding->destination),
                      "destination_type", binding->is_to_exchange ? "exchange" : "queue",
-                     "routing_key", broker_json_text(binding->key), "arguments",
+                     "routing_key", rt_json_text(binding->key), "arguments",
                      amqp_table_json(binding->arguments));
 }
 
 json_t *amqp_policy_json(const struct amqp_policy *policy, const char *vhost) {
     return json_pack("{s:s*, s:o, s:o, s:o, s:o, s:i}", "vhost", vhost, "name",
-                     broker_json_text(policy->name), "pattern", broker_json_text(policy->pattern),
-                     "apply-to", broker_json_text(policy->apply_to), "definition",
+                     rt_json_text(policy->name), "pattern", rt_json_text(policy->pattern),
+                     "apply-to", rt_json_text(policy->apply_to), "definition",
                      amqp_table_json(policy->definition), "priority", (int)policy->priority);
 }
 
@@ -69,7 +68,7 @@ json_t *amqp_binding_properties_key(struct rt_bytes key, struct rt_bytes argumen
         rt_sha256_of(rt_buf_bytes(&canonical), digest);
         rt_base64_encode_url(RT_BYTES(digest, KEY_DIGEST_BYTES), &text);
     }
-    json_t *result = broker_json_text(rt_buf_bytes(&text));
+    json_t *result = rt_json_text(rt_buf_bytes(&text));
     rt_buf_fini(&text);
     rt_buf_fini(&canonical);
     return result;
@@ -149,7 +148,7 @@ static json_t *metadata_get(const json_t *vhost, const char *name) {
 static json_t *tags_split(const char *text) {
     json_t *tags = json_array();
     for (struct rt_bytes tag; (tag = rt_comma_list_next(&text)).size;)
-        json_array_append_new(tags, broker_json_text(tag));
+        json_array_append_new(tags, rt_json_text(tag));
     return tags;
 }
 

@@ -4,9 +4,9 @@
 
 #include "broker/config/config.h"
 #include "broker/listeners/amqp/management/routes.h"
+#include "broker/names/tenant.h"
 #include "broker/service/audit.h"
 #include "broker/service/identity/logins.h"
-#include "broker/tenant_name.h"
 #include "proto/decimal.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
@@ -79,9 +79,9 @@ static const char *error_name(int status) {
 
 static void request_refuse(struct request *request, int status, const char *reason) {
     json_t *error = json_pack("{s:s, s:o}", "error", error_name(status), "reason",
-                              broker_json_text(rt_bytes_of(reason)));
+                              rt_json_text(rt_bytes_of(reason)));
     struct rt_buf text = {0};
-    broker_json_print(error, &text);
+    rt_json_print(error, &text);
     json_decref(error);
     if (status == 401)
         rt_http_reply_header(request->http, "WWW-Authenticate", "Basic realm=\"Geminga\"");

@@ -13,7 +13,7 @@ static void cluster_answer(struct amqp_call *call) {
 }
 
 static void version_answer(struct amqp_call *call) {
-    call->answer = broker_json_text(rt_bytes_of(call->server->settings->version));
+    call->answer = rt_json_text(rt_bytes_of(call->server->settings->version));
 }
 
 // Those of RabbitMQ's flags whose features clients find here. None can be switched off.
@@ -133,7 +133,7 @@ static void protocols_answer(struct amqp_call *call) {
     }
     for (struct rt_bytes rest = amqp_call_name(call); rest.size;) {
         const char *name = protocol_name(&call->arena, proto_text_take(&rest, ','));
-        if (!broker_json_has_text(present, name)) json_array_append_new(missing, json_string(name));
+        if (!rt_json_has_text(present, name)) json_array_append_new(missing, json_string(name));
     }
     if (json_array_size(missing)) return listener_miss(call, missing, "protocols", present);
     json_decref(missing);

@@ -92,9 +92,9 @@ static void policies_add(json_t *row, const struct amqp_queue_definition *queue)
                             queue->terms.delivery_limit == AMQP_NO_LIMIT
                                 ? json_string("unlimited")
                                 : json_integer((json_int_t)queue->terms.delivery_limit));
-    json_object_set_new(row, "policy", of_user ? broker_json_text(of_user->name) : json_null());
+    json_object_set_new(row, "policy", of_user ? rt_json_text(of_user->name) : json_null());
     json_object_set_new(row, "operator_policy",
-                        of_operator ? broker_json_text(of_operator->name) : json_null());
+                        of_operator ? rt_json_text(of_operator->name) : json_null());
 }
 
 static void row_add(const struct amqp_scope *scope, const struct amqp_queue_definition *queue) {
@@ -104,7 +104,7 @@ static void row_add(const struct amqp_scope *scope, const struct amqp_queue_defi
     if (queue->terms.is_stream) json_object_set_new(row, "messages_estimated", json_true());
     json_object_set_new(row, "exclusive", json_boolean(queue->is_exclusive));
     json_object_set_new(row, "id", amqp_queue_id_json(queue->address.id));
-    if (queue->topic.size) json_object_set_new(row, "topic", broker_json_text(queue->topic));
+    if (queue->topic.size) json_object_set_new(row, "topic", rt_json_text(queue->topic));
     policies_add(row, queue);
     json_array_append_new(scope->call->rows, row);
 }

@@ -185,8 +185,7 @@ void amqp_scopes_open(struct amqp_call *call, const json_t *spaces) {
         amqp_namespace_vhost(call->server->settings, space, &name);
         scope->call = call;
         scope->space = rt_arena_text(&call->arena, space);
-        scope->name =
-            json_string_value(amqp_call_keep(call, broker_json_text(rt_buf_bytes(&name))));
+        scope->name = json_string_value(amqp_call_keep(call, rt_json_text(rt_buf_bytes(&name))));
     }
     rt_buf_fini(&name);
     batch_open(call);
@@ -218,7 +217,7 @@ void amqp_step_open_vhosts(struct amqp_call *call) {
     }
     if (!call->reason)
         amqp_scopes_open(
-            call, amqp_call_keep(call, json_pack("[o]", broker_json_text(rt_buf_bytes(&space)))));
+            call, amqp_call_keep(call, json_pack("[o]", rt_json_text(rt_buf_bytes(&space)))));
     rt_buf_fini(&space);
 }
 

@@ -1,10 +1,10 @@
 #include "broker/listeners/amqp/management/survey.h"
 
-#include "broker/json_size.h"
 #include "broker/listeners/amqp/management/scopes.h"
 #include "broker/listeners/amqp/management/values.h"
 #include "broker/service/rpc/brokers.h"
 #include "broker/service/rpc/fan_out.h"
+#include "runtime/json/size.h"
 
 #define HANDLER "amqp.facts"
 
@@ -37,7 +37,7 @@ static void visit_run(struct rt_task *task) {
 static void on_question(struct broker_remote_request *request) {
     struct amqp_server *server = request->context;
     struct rt_why why;
-    if (broker_service_is_stopping(request->service) || broker_json_is_too_large(request->bytes))
+    if (broker_service_is_stopping(request->service) || rt_json_is_too_large(request->bytes))
         return broker_remote_answer(request, NULL, RT_BYTES_LITERAL(""));
     struct visit *visit = RT_NEW(struct visit);
     visit->request = request;
@@ -82,7 +82,7 @@ static bool page_ask(struct broker_fan_out *fan_out, size_t index, struct broker
     amqp_member_set_count(round->question, "loop", cursor->loop);
     amqp_member_set_count(round->question, "from", cursor->from);
     amqp_member_set_count(round->question, "skip", cursor->skip);
-    broker_json_print(round->question, &text);
+    rt_json_print(round->question, &text);
     call->handler = HANDLER;
     call->broker = rt_bytes_of(cursor->broker);
     call->bytes = rt_arena_copy(scratch, rt_buf_bytes(&text));

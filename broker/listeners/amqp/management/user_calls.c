@@ -159,7 +159,7 @@ static void user_put(struct amqp_call *call) {
     json_t *edit = amqp_user_edit(&members, user_argument(call));
     if (!edit) return amqp_call_refuse(call, 400, "%s", members.fault);
     const json_t *tags = json_object_get(edit, "tags");
-    if (tags && !broker_json_has_text(tags, "administrator"))
+    if (tags && !rt_json_has_text(tags, "administrator"))
         json_object_set_new(edit, "superuser", json_false());
     amqp_scope_manage_value(amqp_cluster_scope(call), BROKER_MANAGE_EDIT_USERS,
                             json_pack("[o]", edit), on_edited);
@@ -168,7 +168,7 @@ static void user_put(struct amqp_call *call) {
 static void users_delete(struct amqp_call *call) {
     json_t *names = json_object_get(call->body, "users"), *edits = json_array();
     if (amqp_call_argument(call, "user"))
-        names = amqp_call_keep(call, json_pack("[o]", broker_json_text(user_argument(call))));
+        names = amqp_call_keep(call, json_pack("[o]", rt_json_text(user_argument(call))));
     for (size_t i = 0; json_is_string(json_array_get(names, i)); i++)
         json_array_append_new(
             edits, json_pack("{s:O, s:s}", "name", json_array_get(names, i), "action", "remove"));
@@ -190,7 +190,7 @@ static void caller_answer(struct amqp_call *call) {
     json_t *tags = amqp_tags_json(user, broker_principal_is_superuser(&call->principal));
     if (!json_array_size(tags)) json_array_append_new(tags, json_string("management"));
     call->answer =
-        json_pack("{s:o, s:o}", "name", broker_json_text(rt_bytes_of(call->user)), "tags", tags);
+        json_pack("{s:o, s:o}", "name", rt_json_text(rt_bytes_of(call->user)), "tags", tags);
 }
 
 // PERMISSIONS. The flag "topics" selects topic permissions.

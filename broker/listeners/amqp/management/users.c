@@ -13,7 +13,7 @@ json_t *amqp_tags_json(const struct broker_user *user, bool is_superuser) {
     json_t *tags = json_array();
     for (size_t i = 0; user && i < user->tag_count; i++)
         json_array_append_new(tags, json_string(user->tags[i]));
-    if (is_superuser && !broker_json_has_text(tags, "administrator"))
+    if (is_superuser && !rt_json_has_text(tags, "administrator"))
         json_array_append_new(tags, json_string("administrator"));
     return tags;
 }
@@ -21,21 +21,21 @@ json_t *amqp_tags_json(const struct broker_user *user, bool is_superuser) {
 json_t *amqp_user_json(struct rt_bytes name, json_t *tags, const json_t *password) {
     const struct rt_bytes hash = broker_password_hash(password);
     const char *algorithm = broker_hash_rabbit_algorithm(hash);
-    return json_pack("{s:o, s:o, s:s, s:o*, s:o, s:{}}", "name", broker_json_text(name),
-                     "password_hash", broker_json_text(algorithm ? hash : RT_BYTES_LITERAL("")),
+    return json_pack("{s:o, s:o, s:s, s:o*, s:o, s:{}}", "name", rt_json_text(name),
+                     "password_hash", rt_json_text(algorithm ? hash : RT_BYTES_LITERAL("")),
                      "hashing_algorithm", algorithm ? algorithm : "rabbit_password_hashing_sha256",
-                     "geminga_hash", password && !algorithm ? broker_json_text(hash) : NULL, "tags",
+                     "geminga_hash", password && !algorithm ? rt_json_text(hash) : NULL, "tags",
                      tags, "limits");
 }
 
 json_t *amqp_permission_json(const struct broker_rabbitmq_permission *permission,
                              struct rt_bytes user, const char *vhost) {
     const bool is_of_topics = permission->is_of_topics;
-    return json_pack("{s:o, s:s, s:o, s:o, s:o}", "user", broker_json_text(user), "vhost", vhost,
+    return json_pack("{s:o, s:s, s:o, s:o, s:o}", "user", rt_json_text(user), "vhost", vhost,
                      is_of_topics ? "exchange" : "configure",
-                     broker_json_text(is_of_topics ? permission->exchange : permission->configure),
-                     "write", broker_json_text(permission->write), "read",
-                     broker_json_text(permission->read));
+                     rt_json_text(is_of_topics ? permission->exchange : permission->configure),
+                     "write", rt_json_text(permission->write), "read",
+                     rt_json_text(permission->read));
 }
 
 // USERS
@@ -47,7 +47,7 @@ static json_t *tags_read(struct amqp_members *members) {
     json_t *tags = json_array();
     const char *list = json_string_value(given);
     for (struct rt_bytes tag = {}; list && (tag = rt_comma_list_next(&list)).size;)
-        json_array_append_new(tags, broker_json_text(tag));
+        json_array_append_new(tags, rt_json_text(tag));
     for (size_t i = 0; i < json_array_size(given); i++) {
         json_t *tag = json_array_get(given, i);
         if (!json_is_string(tag)) amqp_members_fail(members, "tags", "must be texts");
@@ -77,7 +77,7 @@ static void password_read(struct amqp_members *members, json_t *edit) {
         amqp_members_fail(members, "password", "is too long, or has a NUL");
     else if (hash.size || clear.size)
         json_object_set_new(edit, hash.size ? "hash" : "password",
-                            broker_json_text(hash.size ? hash : clear));
+                            rt_json_text(hash.size ? hash : clear));
     else if (json_is_string(json_object_get(object, "password")) ||
              (json_is_string(json_object_get(object, "password_hash")) &&
               !json_object_get(object, "geminga_hash")))
@@ -88,8 +88,7 @@ json_t *amqp_user_edit(struct amqp_members *members, struct rt_bytes name) {
     const char *fault = broker_user_name_fault(name);
     if (fault)
         amqp_members_fail(members, "name", rt_arena_print(members->arena, "is refused: %s", fault));
-    json_t *edit =
-        json_pack("{s:o, s:o*}", "name", broker_json_text(name), "tags", tags_read(members));
+    json_t *edit = json_pack("{s:o, s:o*}", "name", rt_json_text(name), "tags", tags_read(members));
     password_read(members, edit);
     if (!members->fault) return edit;
     json_decref(edit);

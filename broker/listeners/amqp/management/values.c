@@ -182,7 +182,7 @@ static json_t *value_json(const struct proto_amqp_value *value) {
     case PROTO_AMQP_INTEGER:
     case PROTO_AMQP_TIMESTAMP: return json_integer(value->integer);
     case PROTO_AMQP_REAL: return isfinite(value->real) ? json_real(value->real) : json_null();
-    case PROTO_AMQP_STRING: return broker_json_text(value->bytes);
+    case PROTO_AMQP_STRING: return rt_json_text(value->bytes);
     case PROTO_AMQP_TABLE: return amqp_table_json(value->bytes);
     case PROTO_AMQP_DECIMAL: {
         double divisor = 1;
@@ -206,7 +206,7 @@ json_t *amqp_table_json(struct rt_bytes table) {
     struct proto_amqp_value value;
     json_t *object = json_object();
     while (proto_amqp_table_next(&r, &name, &value)) {
-        json_t *key = broker_json_text(name);
+        json_t *key = rt_json_text(name);
         if (!json_object_get(object, json_string_value(key)))
             json_object_set_new(object, json_string_value(key), value_json(&value));
         json_decref(key);
@@ -274,7 +274,7 @@ json_t *amqp_properties_json(struct rt_bytes properties) {
         amqp_member_set_count(object, "timestamp", read.timestamp);
     for (const struct text_property *text = texts; text->name; text++) {
         if (read.flags & text->flag)
-            json_object_set_new(object, text->name, broker_json_text(*text_in(&read, text)));
+            json_object_set_new(object, text->name, rt_json_text(*text_in(&read, text)));
     }
     return object;
 }

@@ -2,10 +2,10 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_VALUES_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_VALUES_H
 
-#include "broker/json.h"
 #include "proto/amqp/codes.h"
 #include "proto/amqp/properties.h"
 #include "runtime/arena.h"
+#include "runtime/json/json.h"
 
 // Accepts UTF-8, and UTF-16 with a byte order mark, as PowerShell writes it. The result has no
 // mark.

@@ -4,8 +4,8 @@
 
 #include "broker/listeners/amqp/core/streams.h"
 #include "broker/listeners/amqp/topology/model.h"
-#include "broker/own_names.h"
-#include "broker/parked_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/parked_topics.h"
 #include "proto/amqp/tables.h"
 #include "runtime/text/comma_list.h"
 #include "runtime/text/pattern.h"

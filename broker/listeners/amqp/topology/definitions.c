@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "proto/amqp/tables.h"
 #include "runtime/text/base64.h"
 
@@ -243,7 +243,7 @@ json_t *amqp_definition_value(const struct amqp_record *record) {
     canonical.arguments = rt_buf_bytes(&arguments);
     amqp_record_encode(&canonical, &bytes);
     rt_base64_encode(rt_buf_bytes(&bytes), false, &text);
-    json_t *value = json_pack("{s:o}", "record", broker_json_text(rt_buf_bytes(&text)));
+    json_t *value = json_pack("{s:o}", "record", rt_json_text(rt_buf_bytes(&text)));
     rt_buf_fini(&arguments);
     rt_buf_fini(&bytes);
     rt_buf_fini(&text);

@@ -2,8 +2,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_DEFINITIONS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_DEFINITIONS_H
 
-#include "broker/json.h"
 #include "broker/listeners/amqp/topology/model.h"
+#include "runtime/json/json.h"
 
 // KEYS. A key is a text with a NUL behind it.
 

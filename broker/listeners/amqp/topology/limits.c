@@ -45,7 +45,7 @@ json_t *amqp_held_read(struct broker_definition_lane *lane, const struct amqp_mo
 static bool holds(struct broker_definition_lane *lane, const char *cluster,
                   const struct amqp_policy_item *policy) {
     struct rt_buf key = {0};
-    if (!policy || (!broker_json_has_text(lane->clusters, cluster) &&
+    if (!policy || (!rt_json_has_text(lane->clusters, cluster) &&
                     strcmp(cluster, broker_service_cluster(lane->service)) != 0))
         return true;
     const bool exists =

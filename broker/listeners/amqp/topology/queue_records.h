@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_QUEUE_RECORDS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_QUEUE_RECORDS_H
 
-#include "broker/queue_records.h"
+#include "broker/records/queues.h"
 
 extern const struct broker_queue_records amqp_queue_records;
 

@@ -2,12 +2,12 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 
-#include "broker/gaps.h"
 #include "broker/listeners/amqp/topology/plan.h"
 #include "broker/listeners/amqp/topology/topology.h"
 #include "broker/service/regions.h"
 #include "broker/service/resolve.h"
 #include "broker/service/rpc/remote.h"
+#include "broker/types/unreplicated_state.h"
 
 struct amqp_topology {
     struct amqp_vhost *vhosts;  // by namespace; ended vhosts are not in it

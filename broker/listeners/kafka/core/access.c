@@ -2,6 +2,7 @@
 
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/names.h"
+#include "broker/names/tenant.h"
 #include "broker/service/audit.h"
 #include "broker/service/identity/further.h"
 #include "broker/service/identity/ownership.h"
@@ -9,7 +10,6 @@
 #include "broker/service/space_end.h"
 #include "broker/service/survey.h"
 #include "broker/service/tenants/connections.h"
-#include "broker/tenant_name.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/offsets.h"
 #include "proto/kafka/shares.h"

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "broker/kafka_names.h"
+#include "broker/names/kafka.h"
 
 enum { LOCAL_NAME_MAX = 249 };
 

@@ -11,7 +11,7 @@ bool kafka_topic_name_is_legal(struct rt_bytes local);
 bool kafka_namespace_is_legal(struct rt_bytes space);
 // Finds the topic that a client in the namespace `space` means by "t" or "tenant/namespace/t".
 // Returns false if the name is not legal, or is that of a system topic or its partition.
-// The topic's local name may differ from `given` (broker/kafka_names.h).
+// The topic's local name may differ from `given` (broker/names/kafka.h).
 bool kafka_topic_name_resolve(const char *space, struct rt_bytes given, struct rt_arena *arena,
                               struct broker_name *name);
 

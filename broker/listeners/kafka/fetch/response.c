@@ -4,11 +4,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "broker/expansion_limit.h"
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/to_kafka.h"
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/fetch/targets.h"
+#include "broker/types/expansion_limit.h"
 #include "proto/kafka/errors.h"
 
 enum {

@@ -3,7 +3,7 @@
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/topics/directory.h"
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/service/groups/topics.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/regions.h"

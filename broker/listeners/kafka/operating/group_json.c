@@ -15,7 +15,7 @@ struct view {
 
 static json_t *text_json(struct rt_bytes text) {
     if (!text.size) return json_string("");
-    return broker_json_text(
+    return rt_json_text(
         RT_BYTES(text.data, text.size < TEXT_BYTES_MAX ? text.size : TEXT_BYTES_MAX));
 }
 

@@ -27,9 +27,8 @@ static int16_t list_take(struct kafka_job *job, size_t index, void *response) {
         const struct proto_kafka_list_groups_response_group *group = &list->groups[i];
         json_object_setn_new_nocheck(
             job->kept, (const char *)group->group_id.data, group->group_id.size,
-            json_pack("{s:o, s:o, s:o}", "name", broker_json_text(group->group_id), "type",
-                      broker_json_text(group->group_type), "state",
-                      broker_json_text(group->group_state)));
+            json_pack("{s:o, s:o, s:o}", "name", rt_json_text(group->group_id), "type",
+                      rt_json_text(group->group_type), "state", rt_json_text(group->group_state)));
     }
     return list->error_code;
 }
@@ -71,11 +70,11 @@ json_t *kafka_job_group(const struct kafka_job *job) {
 }
 
 bool kafka_job_group_shares(const struct kafka_job *job) {
-    return strcmp(broker_json_text_of(kafka_job_group(job), "type"), "share") == 0;
+    return strcmp(rt_json_text_of(kafka_job_group(job), "type"), "share") == 0;
 }
 
 struct rt_bytes kafka_job_coordinator(const struct kafka_job *job) {
-    return rt_bytes_of(broker_json_text_of(job->kept, "coordinator"));
+    return rt_bytes_of(rt_json_text_of(job->kept, "coordinator"));
 }
 
 static const char *row_key(struct kafka_job *job, const json_t *row) {

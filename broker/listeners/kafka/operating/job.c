@@ -142,7 +142,7 @@ static int16_t answer_take(struct kafka_job *job, size_t index, struct rt_bytes 
         const struct proto_kafka_header header = header_of(round);
         err = proto_kafka_response_decode(round->api, &header, answer, &arena, &response);
     } else {
-        err = broker_json_parse_content(answer, &value, NULL);
+        err = rt_json_parse_content(answer, &value, NULL);
         response = value;
     }
     int16_t error = PROTO_KAFKA_UNKNOWN_SERVER_ERROR;

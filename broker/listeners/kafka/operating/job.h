@@ -6,12 +6,12 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_JOB_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_JOB_H
 
-#include "broker/json.h"
 #include "broker/listeners/kafka/topics/directory.h"
 #include "broker/service/operator_call.h"
 #include "broker/service/rpc/brokers.h"
 #include "broker/service/rpc/fan_out.h"
 #include "proto/kafka/errors.h"
+#include "runtime/json/json.h"
 
 struct kafka_job;
 typedef void kafka_job_step(struct kafka_job *job);

@@ -54,7 +54,7 @@ static void transactions_list(struct broker_machine_call *visit, struct broker_m
         self->room--;
         json_array_append_new(self->items,
                               json_pack("{s:o, s:o}", "transactionalId",
-                                        broker_json_text(kafka_txn_id_name(id)), "txnId",
+                                        rt_json_text(kafka_txn_id_name(id)), "txnId",
                                         json_sprintf("(%llu,%llu)", (unsigned long long)txn.most,
                                                      (unsigned long long)txn.least)));
     }

@@ -4,12 +4,12 @@
 #include "proto/kafka/fetch.h"
 
 json_t *kafka_row_new(struct rt_bytes topic, int64_t partition) {
-    return json_pack("{s:o, s:I}", "topic", broker_json_text(topic), "partition",
+    return json_pack("{s:o, s:I}", "topic", rt_json_text(topic), "partition",
                      (json_int_t)partition);
 }
 
 struct rt_bytes kafka_row_topic(const json_t *row) {
-    return rt_bytes_of(broker_json_text_of(row, "topic"));
+    return rt_bytes_of(rt_json_text_of(row, "topic"));
 }
 
 int64_t kafka_row_number(const json_t *row, const char *member) {

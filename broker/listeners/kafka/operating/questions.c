@@ -30,7 +30,7 @@ bool kafka_asker_write(const char *space, const struct broker_principal *princip
     json_t *asker = json_pack("[s, s?, s?, s?, s?, s]", space, principal->role, principal->proxy,
                               principal->lists.client, principal->lists.proxy, host);
     if (!asker) return false;
-    broker_json_print(asker, out);
+    rt_json_print(asker, out);
     rt_buf_print(out, "\n");
     json_decref(asker);
     return true;
@@ -66,8 +66,8 @@ static void request_run(struct broker_remote_request *request) {
     struct rt_reader reader = rt_reader_over(bytes);
     json_t *asker = NULL;
     if (!end) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
-    RT_IGNORE(broker_json_parse(rt_read_bytes(&reader, (size_t)(end - bytes.data) + 1), &asker,
-                                NULL));  // It then has no namespace.
+    RT_IGNORE(rt_json_parse(rt_read_bytes(&reader, (size_t)(end - bytes.data) + 1), &asker,
+                            NULL));  // It then has no namespace.
     const struct kafka_stand_in_call call = {
         .space = json_string_value(json_array_get(asker, 0)),
         .role = json_string_value(json_array_get(asker, 1)),
@@ -104,11 +104,10 @@ static void group_show(struct broker_remote_request *request) {
                         : NULL;
     broker_partition_name(broker_machines_topic(kafka_group_machines(request->context)),
                           broker_machine_partition(request->machine), &text);
-    json_t *answer =
-        json_pack("{s:o, s:o*, s:b}", "coordinator", broker_json_text(rt_buf_bytes(&text)), "group",
-                  shown, "complete", room > 0);
+    json_t *answer = json_pack("{s:o, s:o*, s:b}", "coordinator", rt_json_text(rt_buf_bytes(&text)),
+                               "group", shown, "complete", room > 0);
     rt_buf_clear(&text);
-    broker_json_print(answer, &text);
+    rt_json_print(answer, &text);
     broker_remote_answer(request, NULL, rt_buf_bytes(&text));
     json_decref(answer);
     rt_buf_fini(&text);

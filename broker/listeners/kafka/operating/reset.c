@@ -125,7 +125,7 @@ static void offsets_choose(struct kafka_job *job) {
                                     rt_arena_print(&job->arena,
                                                    "Partition %lld of %s has no offset to shift",
                                                    (long long)kafka_row_number(row, "partition"),
-                                                   broker_json_text_of(row, "topic")));
+                                                   rt_json_text_of(row, "topic")));
         kafka_row_set(row, "newOffset", new_offset_of(reset, row));
     }
     json_object_set_new(job->answer, "dryRun", json_boolean(reset->is_dry_run));
@@ -152,7 +152,7 @@ static void starts_ask(struct kafka_job *job) {
 static void group_check(struct kafka_job *job) {
     const struct reset *reset = job->state;
     const json_t *group = kafka_job_group(job);
-    if (group && strcmp(broker_json_text_of(group, "state"), "Empty") != 0)
+    if (group && strcmp(rt_json_text_of(group, "state"), "Empty") != 0)
         return kafka_job_fail(job, PROTO_KAFKA_NON_EMPTY_GROUP);
     if (job->topic) {
         json_array_clear(job->rows);

@@ -52,11 +52,10 @@ static int16_t configs_take(struct kafka_job *job, size_t index, void *response)
     for (size_t i = 0; !answer->results->error_code && i < answer->results->configs_count; i++) {
         const struct proto_kafka_describe_configs_response_config *config =
             &answer->results->configs[i];
-        json_array_append_new(job->rows,
-                              json_pack("{s:o, s:o?, s:s}", "name", broker_json_text(config->name),
-                                        "value",
-                                        config->value.data ? broker_json_text(config->value) : NULL,
-                                        "source", source_name(config->config_source)));
+        json_array_append_new(
+            job->rows, json_pack("{s:o, s:o?, s:s}", "name", rt_json_text(config->name), "value",
+                                 config->value.data ? rt_json_text(config->value) : NULL, "source",
+                                 source_name(config->config_source)));
     }
     json_object_set(job->answer, "configs", job->rows);
     return answer->results->error_code;

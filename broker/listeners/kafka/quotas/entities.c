@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/quotas/entities.h"
 
-#include "broker/json.h"
 #include "proto/decimal.h"
+#include "runtime/json/json.h"
 
 const char *const kafka_quota_rate_names[] = {"producer_byte_rate", "consumer_byte_rate"};
 const char *const kafka_quota_part_names[] = {"user", "client-id"};
@@ -30,7 +30,7 @@ struct kafka_quota_entity kafka_quota_key_read(struct rt_bytes key) {
 
 void kafka_quota_rates_read(const struct broker_entry *entry, int64_t rates[KAFKA_QUOTA_RATES]) {
     json_t *value = NULL;
-    RT_IGNORE(broker_json_parse(entry->text, &value, NULL));
+    RT_IGNORE(rt_json_parse(entry->text, &value, NULL));
     for (size_t i = 0; i < KAFKA_QUOTA_RATES; i++)
         rates[i] = json_integer_value(json_object_get(value, kafka_quota_rate_names[i]));
     json_decref(value);

@@ -172,8 +172,8 @@ static const char *edit_add(const struct proto_kafka_alter_client_quotas_request
     if (!fault) fault = ops_read(entry, set);
     if (!fault) {
         kafka_quota_key_write(&entity, &key);
-        json_array_append_new(edits, json_pack("{s:o, s:O}", "key",
-                                               broker_json_text(rt_buf_bytes(&key)), "set", set));
+        json_array_append_new(
+            edits, json_pack("{s:o, s:O}", "key", rt_json_text(rt_buf_bytes(&key)), "set", set));
     }
     json_decref(set);
     rt_buf_fini(&key);
@@ -187,7 +187,7 @@ struct altering {
 
 static void change_audit(struct kafka_request *request, const json_t *edit, int16_t error) {
     struct rt_buf detail = {0};
-    broker_json_print(json_object_get(edit, "set"), &detail);
+    rt_json_print(json_object_get(edit, "set"), &detail);
     kafka_change_audit(request, "quota",
                        rt_bytes_of(json_string_value(json_object_get(edit, "key"))),
                        rt_arena_text(&request->arena, rt_buf_bytes(&detail)), error);

@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/security/acl_rules.h"
 
-#include "broker/kafka_names.h"
 #include "broker/listeners/kafka/core/names.h"
+#include "broker/names/kafka.h"
 
 enum pattern_type { MATCH = 2, LITERAL = 3, PREFIXED = 4 };
 
@@ -41,7 +41,7 @@ struct kafka_acl kafka_acl_of_rule(struct rt_bytes principal, const struct broke
 
 json_t *kafka_acl_edit(const char *verb, struct rt_bytes principal,
                        const struct broker_rule *rule) {
-    return json_pack("{so s{s[o]}}", "principal", broker_json_text(principal), verb, "kafka",
+    return json_pack("{so s{s[o]}}", "principal", rt_json_text(principal), verb, "kafka",
                      broker_rule_json(rule));
 }
 

@@ -153,7 +153,7 @@ static void change_add(
         broker_scram_hash_print(kind, password->salt, password->salted_password,
                                 (uint32_t)password->iterations, &hash);
     json_object_set_new(changes, kind->mechanism,
-                        password ? broker_json_text(rt_buf_bytes(&hash)) : json_null());
+                        password ? rt_json_text(rt_buf_bytes(&hash)) : json_null());
     rt_buf_fini(&hash);
 }
 
@@ -184,7 +184,7 @@ static void users_store(struct kafka_request *request) {
     for (size_t at = 0; at < response->results_count; at++) {
         if (!response->results[at].error_code)
             json_array_append_new(edits, json_pack("{so sO}", "name",
-                                                   broker_json_text(response->results[at].user),
+                                                   rt_json_text(response->results[at].user),
                                                    "scram", json_array_get(request->state, at)));
     }
     json_decref(request->state);

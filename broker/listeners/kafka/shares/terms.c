@@ -2,7 +2,7 @@
 
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/listeners/kafka/assigned/keeper.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 
 #define HANDLER "kafka.share-terms"
 

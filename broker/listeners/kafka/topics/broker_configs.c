@@ -213,7 +213,7 @@ static void configs_alter(struct broker_call *self) {
         if (!kafka_config_broker_name(i)) continue;
         const char *key = rt_arena_print(arena, BROKER_LOG_CONFIG_PREFIX "%s", defaults[i].name);
         if (defaults[i].source == KAFKA_CONFIG_OF_ALL_BROKERS)
-            json_object_set_new(present, key, broker_json_text(defaults[i].value));
+            json_object_set_new(present, key, rt_json_text(defaults[i].value));
         if (call->replaces) json_object_set_new(patch, key, json_null());
     }
     if (kafka_configs_patch(NULL, present, changes, count, patch, &why) ||

@@ -2,8 +2,8 @@
 
 #include <assert.h>
 
-#include "broker/kafka_names.h"
-#include "broker/restored_names.h"
+#include "broker/names/kafka.h"
+#include "broker/names/restored_topics.h"
 #include "proto/kafka/records/batch.h"
 #include "runtime/digest/sha256.h"
 

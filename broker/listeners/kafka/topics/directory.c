@@ -5,10 +5,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "broker/kafka_names.h"
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/topics/cache.h"
 #include "broker/listeners/kafka/topics/internal_topic.h"
+#include "broker/names/kafka.h"
 
 // FULL_NAME_MAX leaves room for the suffix of a partition.
 enum {

@@ -1,14 +1,14 @@
 // DescribeTransactions and ListTransactions. Both see only the namespace of the connection.
 #include <stdlib.h>
 
-#include "broker/kafka_names.h"
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/core/txn_check.h"
 #include "broker/listeners/kafka/groups/calls.h"
 #include "broker/listeners/kafka/transactions/handlers.h"
 #include "broker/listeners/kafka/transactions/ids.h"
-#include "broker/partitions.h"
+#include "broker/names/kafka.h"
+#include "broker/records/partitions.h"
 
 // Kafka's states. The first ones are those of enum kafka_txn_status, and the last two never occur.
 enum { PREPARE_COMMIT = KAFKA_STATUS_ABORTED + 1, STATES = PREPARE_COMMIT + 3 };
@@ -37,7 +37,7 @@ static struct rt_bytes topic_name_of(const struct broker_name *name, const char 
                                      struct rt_arena *arena) {
     struct rt_bytes own = broker_name_namespace(name);
     const uint8_t *start = rt_bytes_equal(own, rt_bytes_of(space)) ? name->local.data : own.data;
-    const uint8_t *end = name->local.data + broker_partitions_local(name).size;
+    const uint8_t *end = name->local.data + broker_name_base_local(name).size;
     return broker_kafka_name_of(RT_BYTES(start, (size_t)(end - start)), arena);
 }
 

@@ -109,7 +109,7 @@ struct mqtt_shard {
     uint64_t created_ms;           // of the log; if an operator deletes it, epochs begin again
     uint64_t opened_ns;            // loop time; the former owner was fenced before
     bool is_serving;               // false during the replay and in `close`
-    bool was_recovered;            // the cluster has a recovery record (broker/recovery.h)
+    bool was_recovered;            // the cluster has a recovery record (broker/records/recovery.h)
     // No part has stored a record since that recovery, so devices may be ahead of the state. The
     // parts react in `start`, whose records are stored together.
     bool is_rolled_back;

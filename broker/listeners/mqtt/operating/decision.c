@@ -55,7 +55,7 @@ static void decision_report(struct mqtt_job *job) {
     struct rt_buf reason = {0};
     broker_rule_print(ruling->of->principal, ruling->rule, &reason);
     mqtt_job_answer(job, json_pack("{s:b,s:o,s:s,s:s,s:o}", "allowed", !err, "reason",
-                                   broker_json_text(rt_buf_bytes(&reason)), "principal",
+                                   rt_json_text(rt_buf_bytes(&reason)), "principal",
                                    ruling->of->principal, "kind",
                                    broker_rule_kind_name(ruling->rule->kind), "rule",
                                    broker_rule_json(ruling->rule)));

@@ -127,7 +127,7 @@ static json_t *spaces_of(const struct mqtt_endpoints *endpoints) {
     json_t *spaces = json_array();
     for (size_t i = 0; i < endpoints->count; i++) {
         const char *space = endpoints->items[i].space;
-        if (!broker_json_has_text(spaces, space)) json_array_append_new(spaces, json_string(space));
+        if (!rt_json_has_text(spaces, space)) json_array_append_new(spaces, json_string(space));
     }
     return spaces;
 }

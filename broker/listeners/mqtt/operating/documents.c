@@ -1,11 +1,11 @@
 // Shows, sets and removes the rules and the permission patterns of a namespace.
-#include "broker/service/manage/table_edits.h"
-#include "broker/typed_names.h"
 #include "broker/config/config.h"
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
+#include "broker/names/user_input.h"
 #include "broker/service/definitions/definitions.h"
 #include "broker/service/identity/further.h"
+#include "broker/service/manage/table_edits.h"
 #include "runtime/machine.h"
 
 // SHOWING
@@ -231,7 +231,7 @@ void mqtt_job_set_rules(struct mqtt_job *job) {
     struct rules_check *check = job->state = rt_arena_zero(&job->arena, 1, sizeof(*check));
     if (!body_take(job, "rules", &check->document)) return;
     json_t *setter = json_pack("{s:o*,s:o}", "role", json_string(principal->role), "roleList",
-                               broker_json_text(broker_role_list_bytes(principal->lists.client)));
+                               rt_json_text(broker_role_list_bytes(principal->lists.client)));
     json_object_set_new(job->result, "rulesSetBy", setter);
     rules_check_on(job);
 }

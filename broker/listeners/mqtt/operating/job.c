@@ -49,7 +49,7 @@ void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const
     vsnprintf(why, sizeof(why), format, args);
     va_end(args);
     job_free(call);
-    json_t *text = broker_json_text(rt_bytes_of(why));  // It may have been cut within a character.
+    json_t *text = rt_json_text(rt_bytes_of(why));  // It may have been cut within a character.
     call->done(call, error, json_string_value(text), NULL);
     json_decref(text);
 }
@@ -85,13 +85,13 @@ static void asking_finish(struct broker_fan_out *shards) {
 }
 
 static json_t *failure_of(const char *why) {
-    return json_pack("{s:o}", "failure", broker_json_text(rt_bytes_of(why)));
+    return json_pack("{s:o}", "failure", rt_json_text(rt_bytes_of(why)));
 }
 
 static bool on_answer(struct broker_fan_out *shards, size_t index,
                       const struct broker_refusal *refusal, struct rt_bytes bytes) {
     json_t *answer = NULL;
-    if (refusal || broker_json_parse(bytes, &answer, NULL) || !answer)
+    if (refusal || rt_json_parse(bytes, &answer, NULL) || !answer)
         answer = failure_of(refusal ? refusal->why : "Its answer cannot be read");
     json_array_set_new(rt_container_of(shards, struct mqtt_job, shards)->answers, index, answer);
     return false;
@@ -110,7 +110,7 @@ static bool shard_call_prepare(struct broker_fan_out *shards, size_t index,
 static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, uint32_t count) {
     struct rt_buf question = {0};
     json_object_set_new(job->question, "ask", json_string(ask));
-    broker_json_print(job->question, &question);
+    rt_json_print(job->question, &question);
     job->printed_question = rt_arena_copy(&job->arena, rt_buf_bytes(&question));
     rt_buf_fini(&question);
     json_array_clear(job->answers);
@@ -177,7 +177,7 @@ struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator
     job->space = rt_bytes_of(call->space ? call->space : "");
     job->question = json_deep_copy(call->arguments);
     job->answers = json_array();
-    json_object_set_new(job->question, "namespace", broker_json_text(job->space));
+    json_object_set_new(job->question, "namespace", rt_json_text(job->space));
     rt_timer_init(&job->deadline, server->loop, on_deadline, "mqtt.operator_deadline");
     return job;
 }

@@ -24,7 +24,7 @@ static void number_set(json_t *object, const char *key, uint64_t number) {
 
 // An empty text is left out.
 static void text_set(json_t *object, const char *key, struct rt_bytes text) {
-    if (text.size) json_object_set_new(object, key, broker_json_text(text));
+    if (text.size) json_object_set_new(object, key, rt_json_text(text));
 }
 
 // PAGES. Items are taken one by one, because their texts may be long.
@@ -78,7 +78,7 @@ static const char *state_of(enum mqtt_hindrance hindrance) {
 
 static json_t *session_json(const struct mqtt_session_view *view) {
     json_t *session =
-        json_pack("{s:o,s:b,s:s}", "clientId", broker_json_text(view->client), "connected",
+        json_pack("{s:o,s:b,s:s}", "clientId", rt_json_text(view->client), "connected",
                   view->is_connected, "state", state_of(view->hindrance));
     json_t *dropped = json_object();
     text_set(session, "role", view->role);
@@ -137,7 +137,7 @@ static json_t *subscriptions_json(const struct mqtt_session_details *details,
     for (size_t i = 0; i < details->view.subscriptions && text_bytes < LIST_TEXT_BYTES_MAX; i++) {
         const struct mqtt_subscription_view *view = &details->subscriptions[i];
         if (name.size && !subscription_matches(view, name)) continue;
-        json_t *row = json_pack("{s:o,s:i,s:b,s:b,s:b}", "filter", broker_json_text(view->filter),
+        json_t *row = json_pack("{s:o,s:i,s:b,s:b,s:b}", "filter", rt_json_text(view->filter),
                                 "qos", view->qos, "noLocal", view->no_local, "retainAsPublished",
                                 view->retain_as_published, "sendingRetained", view->is_scanning);
         if (view->identifier) number_set(row, "identifier", view->identifier);
@@ -149,8 +149,8 @@ static json_t *subscriptions_json(const struct mqtt_session_details *details,
 
 static void source_append(void *list, const struct mqtt_feed_state *state) {
     if (json_array_size(list) == SOURCES_MAX) return;
-    json_t *source = json_pack("{s:o,s:b}", "topic", broker_json_text(state->topic), "retired",
-                               state->is_retired);
+    json_t *source =
+        json_pack("{s:o,s:b}", "topic", rt_json_text(state->topic), "retired", state->is_retired);
     number_set(source, "behindMs", state->behind_ms);
     if (state->failure) text_set(source, "failure", rt_bytes_of(state->failure));
     json_array_append_new(list, source);
@@ -199,7 +199,7 @@ static void retained_append(const struct question *question, struct page *page) 
     struct mqtt_retained_view view;
     if (!mqtt_retained_list(question->shard, question->space, filter, &page->cursor, &view, 1))
         return;
-    json_t *row = json_pack("{s:o,s:i}", "topic", broker_json_text(view.topic), "qos", view.qos);
+    json_t *row = json_pack("{s:o,s:i}", "topic", rt_json_text(view.topic), "qos", view.qos);
     number_set(row, "storedBytes", view.size);
     number_set(row, "publishTimestamp", view.published_ms);
     json_array_append_new(page->items, row);
@@ -224,7 +224,7 @@ static void retained_show(struct broker_remote_request *request,
         text_set(answer, "origin", message->origin);
         rt_buf_clear(&text);
     }
-    broker_json_print(answer, &text);
+    rt_json_print(answer, &text);
     broker_remote_answer(request, NULL, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(answer);
@@ -315,7 +315,7 @@ void mqtt_question_answer(struct broker_remote_request *request) {
                                                   "The shard does not understand the request"};
     json_t *members = NULL;
     struct rt_buf text = {0};
-    RT_IGNORE(broker_json_parse(request->bytes, &members, NULL));  // It then has no kind.
+    RT_IGNORE(rt_json_parse(request->bytes, &members, NULL));  // It then has no kind.
     const struct question question = {request->state, members,
                                       mqtt_json_text(members, "namespace")};
     const struct rt_bytes topic = mqtt_json_text(members, "topic");
@@ -326,7 +326,7 @@ void mqtt_question_answer(struct broker_remote_request *request) {
     }
     const struct kind *kind = kind_find(mqtt_json_text(members, "ask"));
     json_t *answer = kind ? kind->answer(&question) : NULL;
-    if (answer) broker_json_print(answer, &text);
+    if (answer) rt_json_print(answer, &text);
     if (answer && kind->waits_for_log)
         mqtt_shard_answer(question.shard, request, rt_buf_bytes(&text));
     else

@@ -4,8 +4,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
 
-#include "broker/json.h"
 #include "broker/service/rpc/remote.h"
+#include "runtime/json/json.h"
 
 #define MQTT_QUESTIONS_HANDLER "mqtt.operating"
 

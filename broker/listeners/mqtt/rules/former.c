@@ -1,6 +1,6 @@
 #include "broker/listeners/mqtt/rules/former.h"
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 #define FORMER_RULES "formerRules"
 #define FORMER_SOURCES "formerSources"

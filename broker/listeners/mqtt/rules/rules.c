@@ -135,12 +135,12 @@ void mqtt_rules_drop(struct mqtt_rules *rules) {
 }
 
 void mqtt_rules_encode(const struct mqtt_rules *rules, struct rt_buf *out) {
-    broker_json_print(rules->source, out);
+    rt_json_print(rules->source, out);
 }
 
 rt_err mqtt_rules_decode(struct rt_bytes bytes, struct mqtt_rules **rules, struct rt_why *why) {
     json_t *snapshot = NULL;
-    rt_err err = broker_json_parse(bytes, &snapshot, why);
+    rt_err err = rt_json_parse(bytes, &snapshot, why);
     if (!err) err = mqtt_rules_new(snapshot, NULL, rules, why);
     json_decref(snapshot);
     return err;

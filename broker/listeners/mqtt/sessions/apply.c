@@ -1,7 +1,7 @@
 // Reads records and images, and changes the state by them, live and in a replay. A field that is
 // out of range or does not fit the state fails the reader.
 #include "broker/listeners/mqtt/sessions/internal.h"
-#include "broker/names.h"
+#include "broker/names/topic.h"
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/fields.h"
 #include "proto/mqtt/names.h"

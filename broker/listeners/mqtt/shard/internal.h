@@ -3,7 +3,6 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
 
 #include "broker/config/config.h"
-#include "broker/gaps.h"
 #include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/feed/feed.h"
@@ -15,6 +14,7 @@
 #include "broker/service/manage/table_edits.h"
 #include "broker/service/regions.h"
 #include "broker/service/tenants/connections.h"
+#include "broker/types/unreplicated_state.h"
 
 // The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
 // A session whose inbox was found full, and the messages that it had then.

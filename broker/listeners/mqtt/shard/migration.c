@@ -5,7 +5,7 @@
 // without a duty is stored together with the changed sessions, so they change only once. It stays
 // until the topic that carried the copies is deleted.
 #include "broker/listeners/mqtt/shard/internal.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/service/manage/manage.h"
 #include "broker/service/rpc/remote_wire.h"
 

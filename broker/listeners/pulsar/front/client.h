@@ -1,5 +1,5 @@
-// The connection of a client, and its links to the shards of its topics (broker/shards.h). Private
-// to broker/listeners/pulsar/front.
+// The connection of a client, and its links to the shards of its topics
+// (broker/types/topic_loop.h). Private to broker/listeners/pulsar/front.
 //
 // A link is an in-process stream to the server of a shard, which handles it like the connection of
 // any client. If the server closes a link, the client's connection is closed, too, and the client

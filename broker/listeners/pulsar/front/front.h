@@ -1,10 +1,10 @@
 // Accepts the clients of a broker whose topics are on several loops.
 //
 // A client has one connection for all its topics. It is accepted on one of the process's loops, in
-// turn, and each command is forwarded to the shard of its topic (broker/shards.h). A shard has a
-// complete server (broker/listeners/pulsar) on its own loop, which does not know of the other
-// shards. It sees the client as a connection over an in-process stream, which passes payloads by
-// reference and has backpressure. So no topic is used by two loops, and no locks are needed.
+// turn, and each command is forwarded to the shard of its topic (broker/types/topic_loop.h). A
+// shard has a complete server (broker/listeners/pulsar) on its own loop, which does not know of the
+// other shards. It sees the client as a connection over an in-process stream, which passes payloads
+// by reference and has backpressure. So no topic is used by two loops, and no locks are needed.
 //
 // Loop: the broker's first; client connections are on all loops.
 #ifndef GEMINGA_BROKER_LISTENERS_PULSAR_FRONT_FRONT_H

@@ -5,7 +5,7 @@
 // Producers and consumers are remembered from the command that creates them until they have ended:
 // their creation has failed, the client has closed them, or the broker has closed a consumer.
 #include "broker/listeners/pulsar/front/client.h"
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 
 enum target {
     TO_MAIN,

@@ -1,8 +1,8 @@
 // Avro schemas, by broker/catalog/avro.
 #include "broker/catalog/avro/avro.h"
-#include "broker/json_sorted.h"
 #include "broker/listeners/registry/formats/json_text.h"
 #include "broker/listeners/registry/formats/schema.h"
+#include "runtime/json/sorted.h"
 
 // THE IDENTITY
 
@@ -22,7 +22,7 @@ static json_t *fields_normalize(const struct broker_avro_type *record, bool *see
 static json_t *type_normalize(const struct broker_avro_type *type, bool *seen) {
     const bool is_named = type->kind >= BROKER_AVRO_ENUM;
     const bool is_plain = type->kind <= BROKER_AVRO_STRING && json_object_size(type->json) <= 1;
-    if (is_plain || (is_named && seen[type->index])) return broker_json_text(type->name);
+    if (is_plain || (is_named && seen[type->index])) return rt_json_text(type->name);
     seen[type->index] = true;
     if (type->kind == BROKER_AVRO_UNION) {
         json_t *branches = json_array();
@@ -33,7 +33,7 @@ static json_t *type_normalize(const struct broker_avro_type *type, bool *seen) {
     json_t *copy = json_copy((json_t *)type->json);
     if (is_named) {
         json_object_del(copy, "namespace");
-        json_object_set_new(copy, "name", broker_json_text(type->name));
+        json_object_set_new(copy, "name", rt_json_text(type->name));
     }
     if (type->kind == BROKER_AVRO_RECORD)
         json_object_set_new(copy, "fields", fields_normalize(type, seen));
@@ -87,12 +87,12 @@ static json_t *use_describe(struct describing *self, const struct broker_avro_ty
     if (type->kind >= BROKER_AVRO_ENUM) {
         if (!self->is_listed[type->index]) self->named[self->count++] = type;
         self->is_listed[type->index] = true;
-        return json_pack("{s:o}", "name", broker_json_text(type->name));
+        return json_pack("{s:o}", "name", rt_json_text(type->name));
     }
     json_t *description = type_properties_of(type), *items = json_array();
     for (size_t i = 0; i < type->count; i++)
         json_array_append_new(items, use_describe(self, type->types[i]));
-    json_object_set_new(description, "type", broker_json_text(type->name));
+    json_object_set_new(description, "type", rt_json_text(type->name));
     json_object_set_new(description, "items", items);
     return description;
 }
@@ -110,7 +110,7 @@ static void real_default_set(json_t *description, const json_t *given) {
 // Java reads the order in any case.
 static void order_add(json_t *description, const json_t *field) {
     char order[sizeof("descending")] = "";
-    const char *given = broker_json_text_of(field, "order");
+    const char *given = rt_json_text_of(field, "order");
     for (size_t i = 0; given[i] && i + 1 < sizeof(order); i++) order[i] = (char)(given[i] | 0x20);
     if (strcmp(order, "descending") == 0 || strcmp(order, "ignore") == 0)
         json_object_set_new(description, "order", json_string(order));
@@ -151,7 +151,7 @@ static void avro_describe(const struct registry_schema *schema, struct registry_
     json_t *all = json_pack("[o]", use_describe(&self, avro->root));
     for (size_t i = 0; i < self.count; i++)
         json_array_append_new(all, definition_describe(&self, self.named[i]));
-    broker_json_print_sorted(all, &meaning->core);
+    rt_json_print_sorted(all, &meaning->core);
     json_decref(all);
     rt_free((void *)self.named);
     rt_free(self.is_listed);
@@ -187,8 +187,8 @@ static rt_err avro_load(struct registry_schema *schema, const struct registry_so
     bool *seen = rt_alloc_zero(avro->count, sizeof(*seen));
     seen[avro->root->index] = true;
     json_t *fields = fields_normalize(avro->root, seen);
-    broker_json_print_sorted(json_object_get(json_array_get(fields, count - 1), "type"),
-                             &schema->identity);
+    rt_json_print_sorted(json_object_get(json_array_get(fields, count - 1), "type"),
+                         &schema->identity);
     json_decref(fields);
     rt_free(seen);
     avro->root = avro->root->fields[count - 1].type;

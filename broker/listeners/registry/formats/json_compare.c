@@ -5,8 +5,8 @@
 // conditionals, formats, contains and propertyNames are not compared.
 #include <math.h>
 
-#include "broker/json_sorted.h"
 #include "broker/listeners/registry/formats/json_schema.h"
+#include "runtime/json/sorted.h"
 #include "runtime/text/pattern.h"
 
 enum { STEPS_MAX = 1000000, DEPTH_MAX = 300, STEP_BYTES = 16, PATH_SHOWN = 200 };
@@ -118,7 +118,7 @@ static bool set_visit(struct comparison *self, json_t *set, const json_t *value,
     if (is_whole_real(value))
         rt_buf_print(&key, "%" JSON_INTEGER_FORMAT, (json_int_t)json_real_value(value));
     else
-        broker_json_print_sorted(value, &key);
+        rt_json_print_sorted(value, &key);
     step(self, 1 + key.size / STEP_BYTES);
     const bool is_there = json_object_getn(set, (const char *)key.data, key.size);
     if (adds) json_object_setn_nocheck(set, (const char *)key.data, key.size, json_true());

@@ -5,10 +5,10 @@
 // with that schema as "root", its "uri", its "anchors" by name, and the "document" that it is in.
 #include "broker/listeners/registry/formats/json_schema.h"
 
-#include "broker/json_sorted.h"
 #include "broker/listeners/registry/formats/json_text.h"
 #include "broker/listeners/registry/formats/uri.h"
 #include "proto/decimal.h"
+#include "runtime/json/sorted.h"
 #include "runtime/text/hex.h"
 
 enum { DEPTH_MAX = 100, CHAIN_MAX = 32, URI_BYTES_MAX = 2048, IDS_BYTES_MAX = 4 << 20 };
@@ -74,14 +74,14 @@ static void address_set(json_t *table, const json_t *node, json_t *value) {
 // SCOPES
 
 static json_t *scope_new(json_t *root, struct rt_bytes uri, json_t *document) {
-    return json_pack("{s:O, s:o, s:{}, s:O}", "root", root, "uri", broker_json_text(uri), "anchors",
+    return json_pack("{s:O, s:o, s:{}, s:O}", "root", root, "uri", rt_json_text(uri), "anchors",
                      "document", document);
 }
 
 // Draft 4 has "id" in the place of "$id". Up to draft 7 neither counts beside a $ref.
 static bool id_gives_scope(const json_t *node, const json_t *document) {
     const bool is_short = json_string_length(json_object_get(document, "$schema")) <= URI_BYTES_MAX;
-    const char *draft = is_short ? broker_json_text_of(document, "$schema") : "";
+    const char *draft = is_short ? rt_json_text_of(document, "$schema") : "";
     if (json_object_get(node, "$ref") && node != document && strstr(draft, "draft-0")) return false;
     return json_object_get(node, "$id") || strstr(draft, "draft-04");
 }
@@ -89,10 +89,10 @@ static bool id_gives_scope(const json_t *node, const json_t *document) {
 // Notes the schema with its names. `scope` is that around it, and is set to the one within it.
 static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
     json_t *document = json_object_get(*scope, "document");
-    const char *base = broker_json_text_of(*scope, "uri");
-    const char *anchor = broker_json_text_of(node, "$anchor");
+    const char *base = rt_json_text_of(*scope, "uri");
+    const char *anchor = rt_json_text_of(node, "$anchor");
     struct rt_bytes fragment =
-        rt_bytes_of(broker_json_text_of(node, json_object_get(node, "$id") ? "$id" : "id"));
+        rt_bytes_of(rt_json_text_of(node, json_object_get(node, "$id") ? "$id" : "id"));
     const struct rt_bytes name = proto_text_take(&fragment, '#');
     address_set(self->seen, node, *scope);
     if (name.size && id_gives_scope(node, document)) {
@@ -107,7 +107,7 @@ static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
             *scope = scope_new(node, uri, document);
             address_set(self->seen, node, *scope);
             json_decref(*scope);
-            json_object_set(self->identified, broker_json_text_of(*scope, "uri"), node);
+            json_object_set(self->identified, rt_json_text_of(*scope, "uri"), node);
         }
     } else if (name.size) {
         json_object_setn(self->named, (const char *)name.data, name.size, node);
@@ -214,7 +214,7 @@ static json_t *by_name(const json_t *table, struct rt_bytes name) {
 // A source may be named as the $ref is written, or by the URI that it stands for.
 static json_t *root_find(struct loader *self, struct rt_bytes name, const json_t *scope) {
     if (!name.size) return json_object_get(scope, "root");
-    registry_uri_resolve(rt_bytes_of(broker_json_text_of(scope, "uri")), name, &self->text);
+    registry_uri_resolve(rt_bytes_of(rt_json_text_of(scope, "uri")), name, &self->text);
     json_t *found = by_name(self->identified, rt_buf_bytes(&self->text));
     if (!found) found = by_name(self->named, name);
     if (!found) found = by_name(self->named, rt_buf_bytes(&self->text));
@@ -248,7 +248,7 @@ static struct rt_bytes meta_schema_name(struct rt_bytes uri) {
 // accepts only what has the same $ref. Returns false if the name is that of no meta-schema.
 static bool meta_schema_resolve(struct loader *self, json_t *targets, const json_t *node,
                                 struct rt_bytes name, struct rt_bytes fragment) {
-    const char *base = broker_json_text_of(registry_json_by_address(self->seen, node), "uri");
+    const char *base = rt_json_text_of(registry_json_by_address(self->seen, node), "uri");
     registry_uri_resolve(rt_bytes_of(base), name, &self->text);
     const struct rt_bytes meta = meta_schema_name(rt_buf_bytes(&self->text));
     if (!meta.size) return false;
@@ -263,7 +263,7 @@ static bool meta_schema_resolve(struct loader *self, json_t *targets, const json
 }
 
 static rt_err ref_resolve(struct loader *self, json_t *targets, const json_t *node) {
-    const char *ref = broker_json_text_of(node, "$ref");
+    const char *ref = rt_json_text_of(node, "$ref");
     json_t *scope = registry_json_by_address(self->seen, node);
     json_t *document = json_object_get(scope, "document");
     struct rt_bytes fragment = rt_bytes_of(ref);
@@ -289,14 +289,14 @@ static rt_err chain_check(struct loader *self, const json_t *targets, const json
     if (!at) return RT_OK;
     return rt_why_set(self->why, RT_EINVAL,
                       "The $ref \"%.200s\" begins a circle of $refs, or more than %d in a row",
-                      broker_json_text_of(node, "$ref"), CHAIN_MAX);
+                      rt_json_text_of(node, "$ref"), CHAIN_MAX);
 }
 
 // THE FORMAT
 
 // From now on the name, and the $id of the document, mean this one.
 static void document_name(struct loader *self, const char *name, json_t *document) {
-    const char *uri = broker_json_text_of(registry_json_by_address(self->seen, document), "uri");
+    const char *uri = rt_json_text_of(registry_json_by_address(self->seen, document), "uri");
     json_object_set(self->named, name, document);
     json_object_del(self->identified, name);
     if (*uri) json_object_set(self->identified, uri, document);
@@ -307,8 +307,8 @@ static void references_name(struct loader *self, const json_t *record) {
     const json_t *references = json_object_get(record, "references");
     for (size_t i = 0; i < json_array_size(references); i++) {
         const json_t *reference = json_array_get(references, i);
-        json_t *document = json_object_get(self->by_guid, broker_json_text_of(reference, "guid"));
-        if (document) document_name(self, broker_json_text_of(reference, "name"), document);
+        json_t *document = json_object_get(self->by_guid, rt_json_text_of(reference, "guid"));
+        if (document) document_name(self, rt_json_text_of(reference, "name"), document);
     }
 }
 
@@ -321,7 +321,7 @@ static rt_err document_add(struct loader *self, struct registry_schema *schema,
     json_array_append_new(schema->documents, document);
     document_name(self, source->name, document);
     references_name(self, source->record);
-    json_object_set(self->by_guid, broker_json_text_of(source->record, "guid"), document);
+    json_object_set(self->by_guid, rt_json_text_of(source->record, "guid"), document);
     json_array_clear(self->refs);
     rt_err err = schema_check(self, document, scope, 0);
     json_decref(scope);
@@ -343,7 +343,7 @@ static rt_err json_schema_load(struct registry_schema *schema,
     for (size_t i = 0; !err && i < count; i++) err = document_add(&self, schema, &sources[i]);
     if (!err) {
         schema->root = json_incref(json_array_get(schema->documents, count - 1));
-        broker_json_print_sorted(schema->root, &schema->identity);
+        rt_json_print_sorted(schema->root, &schema->identity);
     }
     json_decref(self.seen);
     json_decref(self.identified);

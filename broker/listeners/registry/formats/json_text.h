@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_REGISTRY_FORMATS_JSON_TEXT_H
 #define GEMINGA_BROKER_LISTENERS_REGISTRY_FORMATS_JSON_TEXT_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 // Returns NULL after an error. If an integer needs more than 64 bits, all numbers become reals.
 json_t *registry_json_parse(struct rt_bytes text, struct rt_why *why);

@@ -54,7 +54,7 @@ static inline bool pb_is_map_entry(const json_t *message) {
     return pb_is(json_object_get(message, "options"), "map_entry");
 }
 static inline bool pb_is_proto3(const json_t *file) {
-    return strcmp(broker_json_text_of(file, "syntax"), "proto3") == 0;
+    return strcmp(rt_json_text_of(file, "syntax"), "proto3") == 0;
 }
 
 static inline json_t *pb_bytes_json(struct rt_bytes bytes) {

@@ -11,7 +11,7 @@ struct comparison {
 
 static rt_err differ(struct comparison *self, const char *how, const json_t *field) {
     return rt_why_set(self->why, RT_EUNSUPPORTED, "%s: field %" JSON_INTEGER_FORMAT " (%s) of %s",
-                      how, pb_int(field, "number"), broker_json_text_of(field, "name"),
+                      how, pb_int(field, "number"), rt_json_text_of(field, "name"),
                       self->message + 1);
 }
 
@@ -24,7 +24,7 @@ static void message_list(struct comparison *self, const char *name) {
 static void own_messages_list(struct comparison *self, const json_t *messages, const char *scope) {
     for (size_t i = 0; i < json_array_size(messages); i++) {
         const json_t *message = json_array_get(messages, i);
-        json_t *name = json_sprintf("%s.%s", scope, broker_json_text_of(message, "name"));
+        json_t *name = json_sprintf("%s.%s", scope, rt_json_text_of(message, "name"));
         if (!pb_is_map_entry(message)) message_list(self, json_string_value(name));
         own_messages_list(self, json_object_get(message, "nested_type"), json_string_value(name));
         json_decref(name);
@@ -46,8 +46,8 @@ static json_int_t family_of(const json_t *field) {
 static rt_err types_compare(struct comparison *self, const json_t *w, const json_t *r,
                             bool is_in_map) {
     const json_int_t family = family_of(w);
-    const char *written = broker_json_text_of(w, "type_name");
-    const char *read = broker_json_text_of(r, "type_name");
+    const char *written = rt_json_text_of(w, "type_name");
+    const char *read = rt_json_text_of(r, "type_name");
     if (family != family_of(r)) {
         const bool has_message = family == PB_MESSAGE || family_of(r) == PB_MESSAGE;
         return differ(self, has_message ? "FIELD_KIND_CHANGED" : "FIELD_SCALAR_KIND_CHANGED", r);
@@ -77,9 +77,9 @@ static rt_err types_compare(struct comparison *self, const json_t *w, const json
 // Returns the name of the field's declared oneof; "": none.
 static const char *oneof_of(const json_t *message, const json_t *field) {
     if (!json_object_get(field, "oneof_index") || pb_is(field, "proto3_optional")) return "";
-    return broker_json_text_of(json_array_get(json_object_get(message, "oneof_decl"),
-                                              (size_t)pb_int(field, "oneof_index")),
-                               "name");
+    return rt_json_text_of(json_array_get(json_object_get(message, "oneof_decl"),
+                                          (size_t)pb_int(field, "oneof_index")),
+                           "name");
 }
 
 // Of a reader's oneof the writer must not be able to set two fields at once.
@@ -135,8 +135,8 @@ static rt_err message_compare(struct comparison *self) {
 
 rt_err registry_pb_can_read(struct registry_schema *reader, struct registry_schema *writer,
                             struct rt_why *why) {
-    const char *package = broker_json_text_of(writer->root, "package");
-    if (strcmp(package, broker_json_text_of(reader->root, "package")) != 0)
+    const char *package = rt_json_text_of(writer->root, "package");
+    if (strcmp(package, rt_json_text_of(reader->root, "package")) != 0)
         return rt_why_set(why, RT_EUNSUPPORTED, "PACKAGE_CHANGED: the writer has \"%s\"", package);
     struct comparison self = {writer->index, reader->index, json_array(), json_object(), "", why};
     json_t *scope = json_sprintf("%s%s", *package ? "." : "", package);

@@ -205,7 +205,7 @@ static json_t *node_read(struct reading *self, const struct registry_pb_member *
         // The name of a file is no part of the schema. Names that are too long are refused later.
         if (member->members && self->depth > 1 && outer <= REGISTRY_PB_NAME_MAX)
             rt_buf_print(&self->owner, ".%.*s", REGISTRY_PB_NAME_MAX,
-                         broker_json_text_of(node, "name"));
+                         rt_json_text_of(node, "name"));
         json_t *value = value_read(self, member, &item);
         self->owner.size = outer;
         if (!value)

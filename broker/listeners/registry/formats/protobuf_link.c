@@ -29,7 +29,7 @@ static rt_err each(struct linker *self, const json_t *parent, const char *member
     rt_err err = RT_OK;
     for (size_t i = 0; !err && i < json_array_size(list); i++) {
         json_t *node = json_array_get(list, i);
-        if (enters) rt_buf_print(&self->scope, ".%s", broker_json_text_of(node, "name"));
+        if (enters) rt_buf_print(&self->scope, ".%s", rt_json_text_of(node, "name"));
         err = visit(self, node);
         self->scope.size = size;
     }
@@ -51,8 +51,7 @@ void registry_pb_fields_add(json_t *message, const json_t *other) {
         if (registry_pb_numbered(message, number)) continue;
         json_object_setn_nocheck(json_object_get(message, "by_number"), (const char *)&number,
                                  sizeof(number), field);
-        json_object_set(json_object_get(message, "by_name"), broker_json_text_of(field, "name"),
-                        field);
+        json_object_set(json_object_get(message, "by_name"), rt_json_text_of(field, "name"), field);
     }
 }
 
@@ -76,12 +75,12 @@ static rt_err members_index(struct linker *self, json_t *owner, bool is_enum) {
     json_array_foreach(json_object_get(owner, "reserved_name"), i, item)
         json_object_set(names, json_string_value(item), item);
     json_array_foreach(json_object_get(owner, "oneof_decl"), i, item) {
-        const char *name = broker_json_text_of(item, "name");
+        const char *name = rt_json_text_of(item, "name");
         if (*name != '_' && json_object_get(names, name)) err = refuse(self, name, "is used twice");
         if (*name != '_') json_object_set(names, name, item);
     }
     json_array_foreach(json_object_get(owner, is_enum ? "value" : "field"), i, item) {
-        const char *name = broker_json_text_of(item, "name");
+        const char *name = rt_json_text_of(item, "name");
         const json_int_t number = pb_int(item, "number");
         const bool is_taken = registry_pb_numbered(owner, number);
         if (json_object_get(names, name))
@@ -111,7 +110,7 @@ static bool is_valid_entry(const json_t *message) {
 }
 
 static rt_err type_declare(struct linker *self, json_t *node) {
-    const char *name = broker_json_text_of(node, "name"), *full = (const char *)self->scope.data;
+    const char *name = rt_json_text_of(node, "name"), *full = (const char *)self->scope.data;
     if (self->scope.size > REGISTRY_PB_NAME_MAX)
         return rt_why_set(self->why, RT_EINVAL, "The full name of \"%.100s\" has over %d bytes",
                           name, REGISTRY_PB_NAME_MAX);
@@ -150,11 +149,11 @@ static const json_t *scoped_find(const json_t *types, const char *prefix, struct
 // Replaces the name with the full one.
 static rt_err name_resolve(struct linker *self, json_t *node, const char *member,
                            const json_t **type) {
-    const char *given = broker_json_text_of(node, member);
+    const char *given = rt_json_text_of(node, member);
     *type =
         scoped_find(self->types, "", rt_buf_bytes(&self->scope), rt_bytes_of(given), &self->name);
     if (!*type) return refuse(self, given, "is not defined");
-    json_object_set_new(node, member, broker_json_text(rt_buf_bytes(&self->name)));
+    json_object_set_new(node, member, rt_json_text(rt_buf_bytes(&self->name)));
     return RT_OK;
 }
 
@@ -162,8 +161,8 @@ static rt_err field_resolve(struct linker *self, json_t *field) {
     const json_t *type = NULL;
     if (!json_object_get(field, "json_name")) {
         rt_buf_clear(&self->name);
-        registry_pb_camel_case(broker_json_text_of(field, "name"), false, &self->name);
-        json_object_set_new(field, "json_name", broker_json_text(rt_buf_bytes(&self->name)));
+        registry_pb_camel_case(rt_json_text_of(field, "name"), false, &self->name);
+        json_object_set_new(field, "json_name", rt_json_text(rt_buf_bytes(&self->name)));
     }
     if (self->is_proto3 && !json_object_get(field, "oneof_index") &&
         !json_object_get(field, "extendee"))
@@ -192,11 +191,11 @@ static rt_err extension_resolve(struct linker *self, json_t *field) {
     if (err) return err;
     json_t *full = json_sprintf("%.*s.%s", (int)self->scope.size,
                                 self->scope.size ? (const char *)self->scope.data : "",
-                                broker_json_text_of(field, "name"));
+                                rt_json_text_of(field, "name"));
     json_object_set_new(field, "full_name", full);
     extension_declare(self, json_sprintf("(%s", json_string_value(full)), field);
-    extension_declare(
-        self, number_key(broker_json_text_of(field, "extendee"), pb_int(field, "number")), field);
+    extension_declare(self, number_key(rt_json_text_of(field, "extendee"), pb_int(field, "number")),
+                      field);
     return RT_OK;
 }
 
@@ -238,7 +237,7 @@ rt_err registry_pb_link(json_t *file, json_t *types, enum registry_pb_origin ori
                         struct rt_why *why) {
     struct linker self = {
         .types = types, .origin = origin, .is_proto3 = pb_is_proto3(file), .why = why};
-    const char *package = broker_json_text_of(file, "package");
+    const char *package = rt_json_text_of(file, "package");
     rt_buf_print(&self.scope, "%s%s", *package ? "." : "", package);
     rt_err err = each(&self, file, "message_type", true, type_declare);
     if (!err) err = each(&self, file, "enum_type", true, type_declare);

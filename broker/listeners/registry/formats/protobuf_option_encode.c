@@ -76,7 +76,7 @@ static uint64_t number_read(struct encoder *self, const json_t *field) {
     if (type == PB_DOUBLE || type == PB_FLOAT) return real_read(self, type == PB_DOUBLE);
     if (type == PB_ENUM && self->in.kind == PB_WORD)
         return (uint64_t)pb_int(
-            member_find(self, broker_json_text_of(field, "type_name"), word_take(self)), "number");
+            member_find(self, rt_json_text_of(field, "type_name"), word_take(self)), "number");
     if (type != PB_BOOL) return integer_read(self, type);
     if (take(self, "true") || take(self, "True") || take(self, "t") || take(self, "1")) return 1;
     check(self, take(self, "false") || take(self, "False") || take(self, "f") || take(self, "0"));
@@ -105,7 +105,7 @@ static void value_encode(struct encoder *self, const json_t *field, struct rt_bu
                                                               .value = number_read(self, field)},
                                       out);
     if (type == PB_MESSAGE)
-        message_encode(self, broker_json_text_of(field, "type_name"), &bytes);
+        message_encode(self, rt_json_text_of(field, "type_name"), &bytes);
     else
         pb_tokens_text(&self->in, &bytes);
     bytes_write(number, &bytes, out);
@@ -170,7 +170,7 @@ static void path_encode(struct encoder *self, const char *message, struct rt_byt
     if (self->in.has_failed) return;
     if (!word.size && take(self, "=")) return value_encode(self, field, out);
     check(self, pb_int(field, "type") == PB_MESSAGE);
-    path_encode(self, broker_json_text_of(field, "type_name"), word, &inner);
+    path_encode(self, rt_json_text_of(field, "type_name"), word, &inner);
     bytes_write(pb_int(field, "number"), &inner, out);
 }
 

@@ -67,11 +67,11 @@ static void number_print(const struct linking *self, const json_t *field, uint64
                          struct rt_buf *out) {
     const json_int_t type = pb_int(field, "type");
     const json_t *named = registry_pb_numbered(
-        json_object_get(self->types, broker_json_text_of(field, "type_name")), (int32_t)bits);
+        json_object_get(self->types, rt_json_text_of(field, "type_name")), (int32_t)bits);
     if (type == PB_DOUBLE || type == PB_FLOAT)
         return pb_real_print(pb_real_of(bits, type == PB_DOUBLE), type == PB_DOUBLE, out);
     if (type == PB_BOOL) return rt_buf_print(out, "%s", bits ? "true" : "false");
-    if (named) return rt_buf_print(out, "%s", broker_json_text_of(named, "name"));
+    if (named) return rt_buf_print(out, "%s", rt_json_text_of(named, "name"));
     if (type == PB_UINT32 || type == PB_SINT32) bits = (uint32_t)bits;
     if (type == PB_SINT32 || type == PB_SINT64) bits = (bits >> 1) ^ (0 - (bits & 1));
     if (type == PB_INT32 || type == PB_SFIXED32 || type == PB_ENUM)
@@ -93,7 +93,7 @@ static bool value_add(struct linking *self, const json_t *field, const struct pr
     struct rt_buf text = {0};
     bool is_valid = type && item->wire == pb_wire_of(type);
     if (is_valid && type == PB_MESSAGE)
-        is_valid = message_print(self, broker_json_text_of(field, "type_name"), item->bytes, &text);
+        is_valid = message_print(self, rt_json_text_of(field, "type_name"), item->bytes, &text);
     else if (is_valid && item->wire == PROTO_PB_LENGTH)
         pb_text_print(item->bytes, type == PB_STRING, &text);
     else if (is_valid)
@@ -140,7 +140,7 @@ static bool field_add(struct linking *self, const json_t *field, struct items it
     if (pb_int(field, "label") == PB_REPEATED) {
         for (; is_valid && items.at < items.end; items.at++)
             is_valid = repeated_add(self, field, &items.at->of, texts);
-        if (pb_is_map_entry(json_object_get(self->types, broker_json_text_of(field, "type_name"))))
+        if (pb_is_map_entry(json_object_get(self->types, rt_json_text_of(field, "type_name"))))
             registry_pb_texts_sort(texts);
         return is_valid;
     }
@@ -160,11 +160,11 @@ static bool field_add(struct linking *self, const json_t *field, struct items it
 // `brackets` are put around the name of an extension. It gets a leading dot only if it needs one.
 static bool name_print(struct linking *self, const json_t *field, const char *brackets,
                        struct rt_buf *out) {
-    const char *full = broker_json_text_of(field, "full_name");
+    const char *full = rt_json_text_of(field, "full_name");
     const struct rt_bytes scope = rt_buf_bytes(&self->scope);
     const size_t size = out->size;
     if (!*full)
-        rt_buf_print(out, "%s", broker_json_text_of(field, "name"));
+        rt_buf_print(out, "%s", rt_json_text_of(field, "name"));
     else if (registry_pb_extension_named(self->types, scope, rt_bytes_of(full + 1)) == field)
         rt_buf_print(out, "%c%s%c", brackets[0], full + 1, brackets[1]);
     else if (registry_pb_extension_named(self->types, scope, rt_bytes_of(full)) == field)
@@ -315,7 +315,7 @@ static void options_link(struct linking *self, json_t *options, const char *mess
 // The parser has made integers decimal already.
 static void default_link(json_t *field) {
     const json_int_t type = pb_int(field, "type");
-    const char *given = broker_json_text_of(field, "default_value");
+    const char *given = rt_json_text_of(field, "default_value");
     struct rt_buf text = {0};
     struct pb_tokens in;
     double value = 0;
@@ -333,7 +333,7 @@ static void default_link(json_t *field) {
 static void node_link(struct linking *self, const struct registry_pb_member *members,
                       json_t *node) {
     const size_t scope_size = self->scope.size, path_size = self->path.size;
-    const char *name = broker_json_text_of(node, "name");
+    const char *name = rt_json_text_of(node, "name");
     json_t *options = json_object_get(node, "options"), *part;
     size_t i;
     rt_buf_print(&self->path, ".%s", name);
@@ -355,7 +355,7 @@ static void node_link(struct linking *self, const struct registry_pb_member *mem
 
 void registry_pb_options_link(json_t *file, const json_t *types) {
     struct linking self = {.types = types, .undefined = json_array()};
-    const char *package = broker_json_text_of(file, "package");
+    const char *package = rt_json_text_of(file, "package");
     rt_buf_print(&self.scope, "%s%s", *package ? "." : "", package);
     node_link(&self, registry_pb_file_members, file);
     json_object_set_new(file, "undefined_options", self.undefined);

@@ -90,7 +90,7 @@ static json_t *named_add(struct parser *self, json_t *parent, const char *member
 static size_t scope_open(struct parser *self, const json_t *node) {
     const size_t size = self->scope.size;
     if (size < REGISTRY_PB_NAME_MAX)  // longer full names are refused later
-        rt_buf_print(&self->scope, ".%s", broker_json_text_of(node, "name"));
+        rt_buf_print(&self->scope, ".%s", rt_json_text_of(node, "name"));
     expect(self, "{");
     return size;
 }
@@ -120,7 +120,7 @@ static void custom_option_read(struct parser *self, json_t *owner) {
     const uint8_t *start = self->in.token.data;
     size_t braces = 0;
     if (self->is_printed && self->in.kind == PB_TEXT) return encoded_options_read(self, owner);
-    rt_buf_print(self->custom, "\n%s", broker_json_text_of(owner, "name"));
+    rt_buf_print(self->custom, "\n%s", rt_json_text_of(owner, "name"));
     rt_buf_append(self->custom, rt_buf_bytes(&self->scope));
     rt_buf_print(self->custom, " ");
     if (self->in.kind != PB_WORD && !pb_tokens_are_at(&self->in, "("))
@@ -310,7 +310,7 @@ static void map_read(struct parser *self, json_t *message) {
     }
     expect(self, ">");
     field_end_read(self, field);
-    registry_pb_camel_case(broker_json_text_of(field, "name"), true, &self->text);
+    registry_pb_camel_case(rt_json_text_of(field, "name"), true, &self->text);
     json_object_set_new(entry, "name", buffer_json(self));
     json_object_set(field, "type_name", json_object_get(entry, "name"));
 }
@@ -342,7 +342,7 @@ static void optional_oneofs_add(json_t *message) {
         if (!pb_is(field, "proto3_optional")) continue;
         json_object_set_new(field, "oneof_index", oneof_next_index(message));
         registry_pb_append(message, "oneof_decl",
-                           json_pack("{s:s+}", "name", "_", broker_json_text_of(field, "name")));
+                           json_pack("{s:s+}", "name", "_", rt_json_text_of(field, "name")));
     }
 }
 
@@ -439,7 +439,7 @@ static void syntax_read(struct parser *self, json_t *file) {
     expect(self, "=");
     json_object_set_new(file, "syntax", text_read(self));
     self->is_proto3 = pb_is_proto3(file);
-    if (!self->is_proto3 && strcmp(broker_json_text_of(file, "syntax"), "proto2") != 0)
+    if (!self->is_proto3 && strcmp(rt_json_text_of(file, "syntax"), "proto2") != 0)
         fail(self, "the syntax must be proto2 or proto3; editions are not supported");
     expect(self, ";");
 }

@@ -22,7 +22,7 @@ static void line_begin(struct printer *self, const char *text) {
 static void word_put(struct printer *self, const json_t *node, const char *member) {
     static const char signs[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.+-";
-    const char *word = broker_json_text_of(node, member);
+    const char *word = rt_json_text_of(node, member);
     if (!*word || word[strspn(word, signs)]) self->problem = "a name or value that is not valid";
     put(self, word);
 }
@@ -118,7 +118,7 @@ static void numbered_put(struct printer *self, const json_t *node,
     else if (preset)
         word_put(self, node, "default_value");
     rt_buf_clear(&self->name);
-    registry_pb_camel_case(broker_json_text_of(node, "name"), false, &self->name);
+    registry_pb_camel_case(rt_json_text_of(node, "name"), false, &self->name);
     if (json_name &&
         !rt_bytes_equal(rt_buf_bytes(&self->name), rt_bytes_of(json_string_value(json_name)))) {
         list_continue(self, &is_open, "json_name = ");
@@ -223,10 +223,10 @@ static void message_put(struct printer *self, const json_t *message);
 
 // Returns the index of a map's entry among the nested messages; -1: the field is no map.
 static json_int_t entry_index(struct printer *self, const json_t *field, const json_t *entries) {
-    const char *type = broker_json_text_of(field, "type_name"), *dot = strrchr(type, '.');
+    const char *type = rt_json_text_of(field, "type_name"), *dot = strrchr(type, '.');
     const char *last = dot ? dot + 1 : type;
     rt_buf_clear(&self->name);
-    registry_pb_camel_case(broker_json_text_of(field, "name"), true, &self->name);
+    registry_pb_camel_case(rt_json_text_of(field, "name"), true, &self->name);
     const bool is_map = pb_int(field, "label") == PB_REPEATED && json_object_get(entries, last) &&
                         rt_bytes_equal(rt_buf_bytes(&self->name), rt_bytes_of(last));
     return is_map ? pb_int(entries, last) : -1;
@@ -234,7 +234,7 @@ static json_int_t entry_index(struct printer *self, const json_t *field, const j
 
 // The parser refuses a second block of a oneof, so its options are printed only once.
 static void oneof_open(struct printer *self, const json_t *oneof, json_t *opened) {
-    const char *name = broker_json_text_of(oneof, "name");
+    const char *name = rt_json_text_of(oneof, "name");
     block_open(self, "oneof ", oneof, "name");
     if (!json_object_get(opened, name)) option_lines_put(self, oneof, registry_pb_no_options);
     json_object_set_new(opened, name, json_true());
@@ -247,7 +247,7 @@ static void members_put(struct printer *self, const json_t *message) {
     size_t next = 0;
     for (size_t i = 0; i < json_array_size(nested); i++) {
         if (!pb_is_map_entry(json_array_get(nested, i))) continue;
-        json_object_set_new(entries, broker_json_text_of(json_array_get(nested, i), "name"),
+        json_object_set_new(entries, rt_json_text_of(json_array_get(nested, i), "name"),
                             json_integer((json_int_t)i));
     }
     for (size_t i = 0; i < json_array_size(fields); i++) {
@@ -322,11 +322,11 @@ rt_err registry_pb_print(const json_t *file, struct rt_buf *out, struct rt_why *
     struct printer printer = {.out = out, .is_proto3 = pb_is_proto3(file)}, *self = &printer;
     const json_t *messages = json_object_get(file, "message_type");
     const json_t *services = json_object_get(file, "service");
-    const char *syntax = broker_json_text_of(file, "syntax");
+    const char *syntax = rt_json_text_of(file, "syntax");
     if (*syntax && !self->is_proto3 && strcmp(syntax, "proto2") != 0)
         self->problem = "another syntax than proto2 and proto3; editions are not supported";
     rt_buf_print(out, "syntax = \"proto%d\";\n", self->is_proto3 ? 3 : 2);
-    if (*broker_json_text_of(file, "package")) {
+    if (*rt_json_text_of(file, "package")) {
         put(self, "package ");
         word_put(self, file, "package");
         put(self, ";\n");

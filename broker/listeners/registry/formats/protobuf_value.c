@@ -18,7 +18,7 @@ struct decoder {
 static json_t *message_decode(struct decoder *self, const json_t *message, struct rt_bytes bytes);
 
 static const json_t *type_of(const struct decoder *self, const json_t *field) {
-    return json_object_get(self->types, broker_json_text_of(field, "type_name"));
+    return json_object_get(self->types, rt_json_text_of(field, "type_name"));
 }
 
 // Long names count as several values.

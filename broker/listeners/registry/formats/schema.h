@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_REGISTRY_FORMATS_SCHEMA_H
 #define GEMINGA_BROKER_LISTENERS_REGISTRY_FORMATS_SCHEMA_H
 
-#include "broker/json.h"
+#include "runtime/json/json.h"
 
 enum {
     REGISTRY_SCHEMA_BYTES_MAX = 256 << 10,  // to register; another spelling may be longer

@@ -1,9 +1,9 @@
 // The namespace of a connection, as mqadmin sees a cluster with one broker.
-#include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/topics/directory.h"
+#include "broker/names/kafka.h"
 #include "broker/service/identity/further.h"
 #include "broker/service/survey.h"
 
@@ -45,7 +45,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
             rocketmq_topic_access(request, &name, RT_BYTES(NULL, 0), BROKER_OP_DESCRIBE);
         access.is_quiet = true;
         err = broker_permission_decide_further(permission, &request->conn->principal, &access);
-        if (!err) json_array_append_new(names, broker_json_text(self->topics[i]));
+        if (!err) json_array_append_new(names, rt_json_text(self->topics[i]));
         if (err == RT_EACCESS) err = RT_OK;
     }
     if (!err) return rocketmq_answer_json(request, json_pack("{s:o}", "topicList", names));

@@ -2,11 +2,11 @@
 // one has all subscriptions.
 #include <stdlib.h>
 
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
+#include "runtime/json/json.h"
 
 struct heartbeat {
     struct rocketmq_declaration *consumers;
@@ -28,7 +28,7 @@ static struct rocketmq_declaration consumer_read(const json_t *data, struct rt_b
         const json_t *item = json_array_get(list, i);
         interests[i] = (struct rocketmq_interest){
             rocketmq_json_text(item, "topic", arena),
-            {.is_sql = strcmp(broker_json_text_of(item, "expressionType"), "SQL92") == 0,
+            {.is_sql = strcmp(rt_json_text_of(item, "expressionType"), "SQL92") == 0,
              .expression = rocketmq_json_text(item, "subString", arena),
              .version = json_integer_value(json_object_get(item, "subVersion"))}};
     }

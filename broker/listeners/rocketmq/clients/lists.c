@@ -1,9 +1,9 @@
 // Lists of clients on all brokers: the members of a group, and connections for mqadmin.
 #include <stdlib.h>
 
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
+#include "runtime/json/json.h"
 
 // MEMBERS. The requests for a group share a survey, but only one that begins after they have come:
 // so a client sees all heartbeats that were answered before it asked.
@@ -138,11 +138,11 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
 static void subscriptions_describe(const struct rocketmq_declaration *said, json_t *table) {
     for (size_t i = 0; i < said->interest_count; i++) {
         const struct rocketmq_interest *each = &said->interests[i];
-        json_t *topic = broker_json_text(each->topic);
+        json_t *topic = rt_json_text(each->topic);
         json_object_set_new(table, json_string_value(topic),
                             json_pack("{sOsssosI}", "topic", topic, "expressionType",
                                       each->subscription.is_sql ? "SQL92" : "TAG", "subString",
-                                      broker_json_text(each->subscription.expression), "subVersion",
+                                      rt_json_text(each->subscription.expression), "subVersion",
                                       (json_int_t)each->subscription.version));
         json_decref(topic);
     }
@@ -156,7 +156,7 @@ void rocketmq_connections_visit(struct rocketmq_visit *visit) {
         struct rocketmq_member *member = rocketmq_member_of(node);
         json_array_append_new(
             list, json_pack("{sssosssi}", "clientAddr", rt_conn_peer(&member->conn->net.stream),
-                            "clientId", broker_json_text(member->said.id), "language",
+                            "clientId", rt_json_text(member->said.id), "language",
                             member->said.language ? member->said.language : "OTHER", "version",
                             (int)member->conn->version));
     }
@@ -165,12 +165,12 @@ void rocketmq_connections_visit(struct rocketmq_visit *visit) {
         json_t *table = json_object();
         subscriptions_describe(said, table);
         json_object_set_new(body, "subscriptionTable", table);
-        json_object_set_new(body, "consumeType", broker_json_text(said->consume_type));
-        json_object_set_new(body, "messageModel", broker_json_text(said->model));
-        json_object_set_new(body, "consumeFromWhere", broker_json_text(said->start));
+        json_object_set_new(body, "consumeType", rt_json_text(said->consume_type));
+        json_object_set_new(body, "messageModel", rt_json_text(said->model));
+        json_object_set_new(body, "consumeFromWhere", rt_json_text(said->start));
     }
     struct rt_buf text = {0};
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     rocketmq_part_append(&visit->answer, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     json_decref(body);
@@ -187,7 +187,7 @@ static void on_connections(struct rocketmq_request *request, struct rt_bytes ans
     for (struct rt_reader reader = rt_reader_over(answers); rt_reader_left(&reader);) {
         json_t *part = NULL;
         struct rt_why why;
-        if (broker_json_parse(broker_sized_read(&reader), &part, &why)) continue;
+        if (rt_json_parse(broker_sized_read(&reader), &part, &why)) continue;
         json_array_extend(list, json_object_get(part, "connectionSet"));
         json_object_update_missing(json_object_get(body, "subscriptionTable"),
                                    json_object_get(part, "subscriptionTable"));

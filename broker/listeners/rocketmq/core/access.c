@@ -1,11 +1,11 @@
 #include "broker/listeners/rocketmq/core/access.h"
 
-#include "broker/half_names.h"
-#include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/core/names.h"
+#include "broker/names/kafka.h"
+#include "broker/names/staging_topics.h"
+#include "broker/names/tenant.h"
 #include "broker/service/audit.h"
 #include "broker/service/manage/table_edits.h"
-#include "broker/tenant_name.h"
 
 struct broker_access rocketmq_topic_access(struct rocketmq_request *request,
                                            const struct broker_name *topic, struct rt_bytes group,

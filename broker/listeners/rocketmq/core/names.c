@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "broker/kafka_names.h"
+#include "broker/names/kafka.h"
 #include "proto/rocketmq/message.h"
 
 bool rocketmq_topic_is_legal(struct rt_bytes topic) {

@@ -2,8 +2,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_CORE_NAMES_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_CORE_NAMES_H
 
-#include "broker/mirror_names.h"
-#include "broker/names.h"
+#include "broker/names/mirrors.h"
+#include "broker/names/topic.h"
 #include "runtime/arena.h"
 
 #define ROCKETMQ_RETRY_PREFIX BROKER_GROUP_RETRIES_PREFIX

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "proto/decimal.h"
+#include "runtime/json/json.h"
 
 enum { REMARK_SIZE = 1024, JSON_BYTES_MAX = 4 << 20, VERSION_5 = 413 };
 
@@ -43,7 +43,7 @@ bool rocketmq_need_json(struct rocketmq_request *request, json_t **object) {
     struct rt_why why = {"it is too large, or is no object"};
     *object = NULL;
     if (request->body.size <= JSON_BYTES_MAX &&
-        !broker_json_parse(rt_slice_bytes(request->body), object, &why) && json_is_object(*object))
+        !rt_json_parse(rt_slice_bytes(request->body), object, &why) && json_is_object(*object))
         return true;
     json_decref(*object);
     *object = NULL;
@@ -52,7 +52,7 @@ bool rocketmq_need_json(struct rocketmq_request *request, json_t **object) {
 }
 
 struct rt_bytes rocketmq_json_text(const json_t *object, const char *name, struct rt_arena *arena) {
-    return rt_arena_copy(arena, rt_bytes_of(broker_json_text_of(object, name)));
+    return rt_arena_copy(arena, rt_bytes_of(rt_json_text_of(object, name)));
 }
 
 void rocketmq_request_charge(struct rocketmq_request *request, size_t more) {
@@ -127,7 +127,7 @@ void rocketmq_answer(struct rocketmq_request *request, enum proto_rocketmq_resul
 
 void rocketmq_answer_json(struct rocketmq_request *request, json_t *body) {
     struct rt_buf text = {0};
-    broker_json_print(body, &text);
+    rt_json_print(body, &text);
     json_decref(body);
     rocketmq_answer(request, PROTO_ROCKETMQ_OK, rt_buf_bytes(&text));
     rt_buf_fini(&text);

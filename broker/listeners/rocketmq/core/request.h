@@ -9,7 +9,7 @@
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_CORE_REQUEST_H
 
 #include "broker/listeners/rocketmq/core/conn.h"
-#include "broker/refusal.h"
+#include "broker/types/refusal.h"
 
 typedef void rocketmq_step_fn(struct rocketmq_request *request);
 

@@ -2,11 +2,11 @@
 //
 // The metadata of an offset is "reset" until a client has followed it. Its time is the stamp of the
 // newest commit.
-#include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/acts.h"
-#include "broker/restored_names.h"
 #include "broker/listeners/rocketmq/topics/directory.h"
+#include "broker/names/kafka.h"
+#include "broker/names/restored_topics.h"
 #include "proto/decimal.h"
 
 enum {

@@ -1,11 +1,11 @@
 // The groups of a namespace or of a topic, from one coordinator after another.
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/groups/settings.h"
 #include "broker/listeners/rocketmq/topics/directory.h"
 #include "broker/service/groups/group.h"
 #include "broker/service/identity/further.h"
+#include "runtime/json/json.h"
 
 struct listing {
     struct rt_bytes topic;  // empty: all groups are wanted, with their settings
@@ -63,7 +63,7 @@ static void groups_filter(struct listing *self) {
 static void groups_take(struct listing *self, struct rt_bytes parts) {
     for (struct rt_reader reader = rt_reader_over(parts); rt_reader_left(&reader);) {
         const struct rt_bytes name = broker_sized_read(&reader);
-        json_t *key = broker_json_text(name);
+        json_t *key = rt_json_text(name);
         json_object_set_new(self->groups, json_string_value(key),
                             self->topic.size
                                 ? json_null()

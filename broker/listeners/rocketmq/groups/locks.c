@@ -8,13 +8,13 @@
 //
 //   key of a record  be32 queue, topic
 //   value            u8 version, be64 stamp of the request, the client's id
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/acts.h"
 #include "broker/listeners/rocketmq/topics/records.h"
+#include "runtime/json/json.h"
 
 enum { LOCK_MS = 60000, VERSION = 1, VALUE_SIZE = 1 + sizeof(uint64_t) + ROCKETMQ_NAME_BYTES_MAX };
 
@@ -213,7 +213,7 @@ static void on_locked(struct rocketmq_request *request, const struct broker_refu
     for (struct rocketmq_mark mark; rocketmq_mark_read(&reader, &mark);)
         json_array_append_new(held,
                               json_pack("{sssiso}", "brokerName", ROCKETMQ_BROKER_NAME, "queueId",
-                                        (int)mark.queue, "topic", broker_json_text(mark.topic)));
+                                        (int)mark.queue, "topic", rt_json_text(mark.topic)));
     rocketmq_answer_json(request, json_pack("{so}", "lockOKMQSet", held));
 }
 
@@ -242,7 +242,7 @@ static void on_permitted(struct rocketmq_request *request) {
 static bool call_encode(const json_t *body, struct rocketmq_conn *conn, struct rt_buf *out) {
     const uint64_t stamp_ns = rocketmq_stamp_next(conn->server);
     if (!conn->first_lock_ns) conn->first_lock_ns = stamp_ns;
-    const struct rt_bytes client = rt_bytes_of(broker_json_text_of(body, "clientId"));
+    const struct rt_bytes client = rt_bytes_of(rt_json_text_of(body, "clientId"));
     const json_t *queues = json_object_get(body, "mqSet");
     if (!client.size || client.size > ROCKETMQ_NAME_BYTES_MAX ||
         json_array_size(queues) > ROCKETMQ_MARKS_MAX)
@@ -251,7 +251,7 @@ static bool call_encode(const json_t *body, struct rocketmq_conn *conn, struct r
     for (size_t i = 0; i < json_array_size(queues); i++) {
         const json_t *item = json_array_get(queues, i);
         const json_int_t queue = json_integer_value(json_object_get(item, "queueId"));
-        const struct rocketmq_mark mark = {.topic = rt_bytes_of(broker_json_text_of(item, "topic")),
+        const struct rocketmq_mark mark = {.topic = rt_bytes_of(rt_json_text_of(item, "topic")),
                                            .queue = (uint32_t)queue,
                                            .stamp_ns = stamp_ns,
                                            .reset = conn->first_lock_ns};

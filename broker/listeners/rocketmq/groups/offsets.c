@@ -3,7 +3,7 @@
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/popped.h"
 #include "broker/listeners/rocketmq/groups/standings.h"
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/offsets/small_log.h"
 #include "broker/service/rpc/retry.h"

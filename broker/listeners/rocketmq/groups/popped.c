@@ -1,9 +1,9 @@
 #include "broker/listeners/rocketmq/groups/popped.h"
 
 #include "broker/listeners/rocketmq/core/names.h"
+#include "broker/names/share_groups.h"
 #include "broker/service/leases/remote.h"
 #include "broker/service/rpc/fan_out.h"
-#include "broker/share_names.h"
 
 enum { CONCURRENCY = 32, RETRY_MS = 2000 };
 

@@ -2,13 +2,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/popped.h"
 #include "broker/listeners/rocketmq/groups/settings.h"
 #include "broker/listeners/rocketmq/read/sheet.h"
+#include "broker/names/kafka.h"
 
 enum { QUEUES_MAX = 65536 };
 

@@ -2,13 +2,13 @@
 // settings it has the defaults.
 #include "broker/listeners/rocketmq/groups/settings.h"
 
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/popped.h"
 #include "broker/service/groups/group.h"
 #include "proto/decimal.h"
+#include "runtime/json/json.h"
 
 enum { JSON_BYTES_MAX = 4096 };
 
@@ -58,9 +58,9 @@ json_t *rocketmq_settings_json(struct rt_bytes group, struct rt_bytes stored) {
                   "retryMaxTimes", ROCKETMQ_RETRIES_DEFAULT, "groupRetryPolicy", "type",
                   "CUSTOMIZED", "notifyConsumerIdsChangedEnable", 1);
     struct rt_why why;
-    if (!broker_json_parse(stored, &own, &why)) json_object_update(all, own);
+    if (!rt_json_parse(stored, &own, &why)) json_object_update(all, own);
     json_decref(own);
-    json_object_set_new(all, "groupName", broker_json_text(group));
+    json_object_set_new(all, "groupName", rt_json_text(group));
     return all;
 }
 
@@ -235,7 +235,7 @@ void rocketmq_group_update_handle(struct rocketmq_request *request) {
     config_append(&bytes, ROCKETMQ_CONFIG_RETRIES,
                   retries ? proto_decimal_print(json_integer_value(retries), digits)
                           : RT_BYTES(NULL, 0));
-    change_start(request, "updateSubGroup", rt_bytes_of(broker_json_text_of(body, "groupName")),
+    change_start(request, "updateSubGroup", rt_bytes_of(rt_json_text_of(body, "groupName")),
                  ROCKETMQ_CONFIGURE, &bytes);
     json_decref(body);
 }
@@ -244,8 +244,8 @@ void rocketmq_mode_handle(struct rocketmq_request *request) {
     struct rt_buf bytes = {0};
     json_t *body;
     if (!rocketmq_need_json(request, &body)) return;
-    const char *topic = broker_json_text_of(body, "topic");
-    const char *mode = broker_json_text_of(body, "mode");
+    const char *topic = rt_json_text_of(body, "topic");
+    const char *mode = rt_json_text_of(body, "mode");
     const bool pops = strcmp(mode, "POP") == 0;
     if (!rocketmq_topic_is_legal(rt_bytes_of(topic)) || (!pops && strcmp(mode, "PULL") != 0) ||
         rocketmq_topic_holds_retries(rt_bytes_of(topic))) {
@@ -255,9 +255,8 @@ void rocketmq_mode_handle(struct rocketmq_request *request) {
         config_append(&bytes,
                       rt_arena_print(&request->arena, ROCKETMQ_CONFIG_MODE_PREFIX "%s", topic),
                       switch_of(pops));
-        change_start(request, "setConsumeMode",
-                     rt_bytes_of(broker_json_text_of(body, "consumerGroup")), ROCKETMQ_CONFIGURE,
-                     &bytes);
+        change_start(request, "setConsumeMode", rt_bytes_of(rt_json_text_of(body, "consumerGroup")),
+                     ROCKETMQ_CONFIGURE, &bytes);
     }
     json_decref(body);
 }

@@ -1,10 +1,10 @@
 // A checker consumes the checks of one companion for one connection, and passes them on as the
 // request 39. It subscribes only if the connection may produce to the topic as this group, so other
 // clients neither see half messages nor use up their checks.
-#include "broker/half_names.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/halves/state.h"
 #include "broker/listeners/rocketmq/read/reading.h"
+#include "broker/names/staging_topics.h"
 #include "broker/service/handles/subscriber.h"
 #include "proto/decimal.h"
 

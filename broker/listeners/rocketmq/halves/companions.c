@@ -1,10 +1,10 @@
 // The companions that a loop knows. It reads their list every few seconds while it has producers,
 // and sooner for a new producer or for a verdict that fits none.
-#include "broker/half_names.h"
-#include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/halves/state.h"
+#include "broker/names/kafka.h"
+#include "broker/names/staging_topics.h"
 #include "proto/decimal.h"
 #include "runtime/digest/sha256.h"
 

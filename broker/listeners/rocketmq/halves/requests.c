@@ -1,12 +1,12 @@
 // Half messages and verdicts on their way to the companion.
 #include <inttypes.h>
 
-#include "broker/half_names.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/halves/prepare.h"
 #include "broker/listeners/rocketmq/halves/state.h"
+#include "broker/names/staging_topics.h"
 #include "broker/service/manage/manage.h"
 #include "proto/decimal.h"
 

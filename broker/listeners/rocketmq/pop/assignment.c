@@ -1,10 +1,10 @@
 // The queues of a consumer that leaves their division to the broker. One that pops gets them all.
-#include "broker/json.h"
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/settings.h"
 #include "broker/listeners/rocketmq/topics/directory.h"
+#include "runtime/json/json.h"
 
 struct assignment {
     struct rocketmq_request *request;
@@ -14,10 +14,10 @@ struct assignment {
 };
 
 static void queue_add(const struct assignment *self, json_t *list, int64_t queue) {
-    json_array_append_new(list, json_pack("{s{sssIso}ss}", "messageQueue", "brokerName",
-                                          ROCKETMQ_BROKER_NAME, "queueId", (json_int_t)queue,
-                                          "topic", broker_json_text(self->topic), "mode",
-                                          queue < 0 ? "POP" : "PULL"));
+    json_array_append_new(list,
+                          json_pack("{s{sssIso}ss}", "messageQueue", "brokerName",
+                                    ROCKETMQ_BROKER_NAME, "queueId", (json_int_t)queue, "topic",
+                                    rt_json_text(self->topic), "mode", queue < 0 ? "POP" : "PULL"));
 }
 
 static void list_answer(const struct assignment *self, json_t *list) {
@@ -83,7 +83,7 @@ void rocketmq_on_assignment(struct rocketmq_request *request) {
         .topic = rocketmq_json_text(body, "topic", &request->arena),
         .client = rocketmq_json_text(body, "clientId", &request->arena),
         .strategy = rocketmq_json_text(body, "strategyName", &request->arena),
-        .is_broadcast = strcmp(broker_json_text_of(body, "messageModel"), "BROADCASTING") == 0};
+        .is_broadcast = strcmp(rt_json_text_of(body, "messageModel"), "BROADCASTING") == 0};
     json_decref(body);
     rocketmq_request_find_consumed(request, self->topic, -1, self->group, on_topic);
 }

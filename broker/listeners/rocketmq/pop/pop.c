@@ -7,7 +7,7 @@
 #include "broker/listeners/rocketmq/groups/popped.h"
 #include "broker/listeners/rocketmq/pop/popper.h"
 #include "broker/listeners/rocketmq/read/reading.h"
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/service/offsets/scan.h"
 
 enum {

@@ -1,8 +1,8 @@
 #include "broker/listeners/rocketmq/pop/popper.h"
 
 #include "broker/listeners/rocketmq/core/names.h"
+#include "broker/names/share_groups.h"
 #include "broker/service/leases/remote.h"
-#include "broker/share_names.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/hash.h"
 

@@ -1,9 +1,9 @@
-#include "broker/kafka_names.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/read/reading.h"
 #include "broker/listeners/rocketmq/topics/locators.h"
-#include "broker/partitions.h"
+#include "broker/names/kafka.h"
+#include "broker/records/partitions.h"
 #include "broker/service/offsets/keys.h"
 #include "broker/service/resolve.h"
 
@@ -193,7 +193,7 @@ static bool candidate_add(struct query *self, struct rt_bytes full, struct rt_ar
     struct broker_name name;
     if (broker_name_parse(full, &name)) return true;
     const uint32_t queue = name.partition < 0 ? 0 : (uint32_t)name.partition;
-    const struct rt_bytes given = broker_kafka_name_of(broker_partitions_local(&name), scratch);
+    const struct rt_bytes given = broker_kafka_name_of(broker_name_base_local(&name), scratch);
     if (!rocketmq_locator_fits(self->finding.locator, given, queue)) return true;
     if (self->candidate_count == CANDIDATES_MAX) return false;
     struct rocketmq_lookup *lookup = &self->candidates[self->candidate_count++];

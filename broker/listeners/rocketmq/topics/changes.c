@@ -1,10 +1,10 @@
 // Creates, changes and deletes topics. A topic never shrinks: fewer queues for reading or writing
 // are properties, which only routes and clients heed.
-#include "broker/half_names.h"
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/topics/records.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
 #include "broker/service/companions.h"
 
 enum { PERMISSIONS_MAX = 15, MAY_USE = ROCKETMQ_MAY_READ | ROCKETMQ_MAY_WRITE };

@@ -9,7 +9,7 @@
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/topics/records.h"
-#include "broker/partitions.h"
+#include "broker/records/partitions.h"
 
 enum { LIMIT_MS = 10000, BORROWED_MS = 5000 };
 

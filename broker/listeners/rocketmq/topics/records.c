@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/machine_names.h"
+#include "broker/names/state_topics.h"
 #include "broker/service/queue_names.h"
 
 enum { TEMPLATE_QUEUES = 8 };  // as RocketMQ's defaultTopicQueueNums

@@ -30,8 +30,7 @@ static void topic_answer(struct rocketmq_request *request, const struct rocketmq
                                "readQueueNums", (int)topic->read_queues, "topicSysFlag", 0,
                                "writeQueueNums", (int)topic->write_queues);
     if (request->header.code == PROTO_ROCKETMQ_GET_TOPIC) {
-        json_object_set_new(queues, "topicName",
-                            broker_json_text(rocketmq_field(request, "topic")));
+        json_object_set_new(queues, "topicName", rt_json_text(rocketmq_field(request, "topic")));
         json_object_set_new(queues, "attributes",
                             json_pack("{s:s*}", "message.type", topic->message_type));
         return rocketmq_answer_json(request, queues);

@@ -8,8 +8,8 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "broker/half_names.h"
 #include "broker/listeners/rocketmq/write/state.h"
+#include "broker/names/staging_topics.h"
 #include "runtime/hash.h"
 
 enum {

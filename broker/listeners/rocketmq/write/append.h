@@ -5,8 +5,8 @@
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_WRITE_APPEND_H
 
 #include "broker/listeners/rocketmq/core/server.h"
-#include "broker/refusal.h"
 #include "broker/service/handles/writer.h"
+#include "broker/types/refusal.h"
 #include "proto/rocketmq/message.h"
 
 // Expands a compressed body into `arena`, and clears the flag. Returns a static reason for an

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/service/topic_cache.h"
 #include "proto/decimal.h"
 

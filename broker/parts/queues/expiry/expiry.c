@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/expiry/expiring.h"

@@ -1,7 +1,7 @@
 // The row `filters`: the state of subscriptions with filters, and the moments of their life.
 #include "broker/parts/queues/filters/filters.h"
 
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/queues/filters/changes.h"
 #include "broker/parts/queues/filters/deliveries.h"
 #include "broker/parts/queues/filters/groups.h"

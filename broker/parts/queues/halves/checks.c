@@ -2,7 +2,7 @@
 // Checking and parking append a copy of the message, which replaces the one before.
 #include <stdlib.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/companion.h"
 #include "broker/storage/log/scattered_read.h"
 

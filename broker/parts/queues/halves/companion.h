@@ -4,9 +4,9 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_HALVES_COMPANION_H
 #define GEMINGA_BROKER_PARTS_QUEUES_HALVES_COMPANION_H
 
-#include "broker/gaps.h"
 #include "broker/parts/queues/halves/halves.h"
 #include "broker/parts/queues/shared/mover.h"
+#include "broker/types/unreplicated_state.h"
 #include "runtime/log.h"
 
 #define HALF_CURSOR "geminga.halves"

@@ -1,7 +1,7 @@
 // The row of half messages: the life of a companion, and what it shows to the core.
 #include <assert.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/halves/companion.h"
 #include "broker/parts/queues/shared/companions.h"

@@ -1,6 +1,6 @@
 // Moves committed messages to the target, and dead letters to their topic. Each has a mover of its
 // own, so that a dead-letter topic that refuses delays no commit.
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/companion.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/topic/events.h"

@@ -1,8 +1,8 @@
 // Loads a companion: opens its cursor, and applies the records that the cursor has not
 // acknowledged.
-#include "broker/half_names.h"
-#include "broker/partitions.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/companion.h"
+#include "broker/records/partitions.h"
 
 enum { READ_COUNT = 500, READ_BYTES = 4 << 20 };
 

@@ -1,11 +1,11 @@
 #include "broker/parts/queues/retries/letters.h"
 
-#include "broker/partitions.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/sent_back_name.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/records/partitions.h"
 #include "broker/topic/events.h"
 
 enum { READ_COUNT = 100, READ_BYTES = 1 << 20, MOVES_MAX = 1000, TICK_MS = 200 };
@@ -156,7 +156,7 @@ static bool is_topic_or_partition(struct rt_bytes full, struct rt_bytes whole) {
     struct broker_name name;
     if (rt_bytes_equal(full, whole)) return true;
     if (broker_name_parse(full, &name) || name.partition < 0) return false;
-    size_t size = full.size - name.local.size + broker_partitions_local(&name).size;
+    size_t size = full.size - name.local.size + broker_name_base_local(&name).size;
     return rt_bytes_equal(RT_BYTES(full.data, size), whole);
 }
 

@@ -1,6 +1,6 @@
 #include "broker/parts/queues/scheduled/binding.h"
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "proto/decimal.h"
 
 // "OWN TARGET": the ids of the companion and of its target. A restore or a copy of the metadata

@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/queues/scheduled/binding.h"
 #include "broker/parts/queues/shared/companions.h"

@@ -1,9 +1,9 @@
 #include "broker/parts/queues/shared/companions.h"
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/shadows.h"
-#include "broker/shards.h"
+#include "broker/types/topic_loop.h"
 #include "client/topic_request.h"
 
 enum { ROUND_S = 10, VISITS_MAX = 16 };

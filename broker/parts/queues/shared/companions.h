@@ -1,5 +1,5 @@
-// Keeps companions (broker/half_names.h) loaded while no client connects; otherwise committed half
-// messages and due messages would wait.
+// Keeps companions (broker/names/staging_topics.h) loaded while no client connects; otherwise
+// committed half messages and due messages would wait.
 //
 // Each companion has an empty record below /admin/half-topics. Each loop of each broker goes
 // through them every 10 s. It loads its own ones, and looks those up whose bundle has no owner; the

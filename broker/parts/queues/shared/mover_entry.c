@@ -1,7 +1,7 @@
 #include "broker/parts/queues/shared/mover_entry.h"
 
 #include "broker/forms/form.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/dedup/move_mark.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/pieces.h"

@@ -8,7 +8,7 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_MOVER_TARGETS_H
 #define GEMINGA_BROKER_PARTS_QUEUES_SHARED_MOVER_TARGETS_H
 
-#include "broker/names.h"
+#include "broker/names/topic.h"
 
 // Appends the full name of a target. A name without a slash is one in the source's namespace.
 void queue_target_complete(const struct broker_name *source, struct rt_bytes given,

@@ -1,8 +1,8 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 
-#include "broker/half_names.h"
-#include "broker/own_names.h"
-#include "broker/parked_names.h"
+#include "broker/names/internal_clients.h"
+#include "broker/names/parked_topics.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/filters/expression.h"
 #include "broker/parts/queues/priorities/priority_values.h"

@@ -8,8 +8,8 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_QUEUE_SETTINGS_H
 #define GEMINGA_BROKER_PARTS_QUEUES_SHARED_QUEUE_SETTINGS_H
 
-#include "broker/json.h"
 #include "broker/parts/queues/shared/queue_values.h"
+#include "runtime/json/json.h"
 
 struct broker_name;
 struct broker_subscription;

@@ -2,9 +2,9 @@
 
 #include <assert.h>
 
-#include "broker/half_names.h"
-#include "broker/partitions.h"
-#include "broker/topic_identity.h"
+#include "broker/names/staging_topics.h"
+#include "broker/records/partitions.h"
+#include "broker/records/topic_identity.h"
 
 struct queue_id_query {
     struct meta_record_op op;
@@ -19,7 +19,7 @@ struct queue_id_query {
 static rt_err properties_read(const struct queue_id_query *self, json_t **record) {
     const struct broker_partitions whole = broker_partitions_read(self->op.data);
     if (whole.is_deleted || whole.is_broken) return RT_EAGAIN;
-    return broker_json_parse(self->op.data, record, NULL);
+    return rt_json_parse(self->op.data, record, NULL);
 }
 
 static void answer(const struct queue_id_query *self, rt_err err) {
@@ -29,7 +29,7 @@ static void answer(const struct queue_id_query *self, rt_err err) {
     if (!err && self->is_partition) err = properties_read(self, &record);
     json_t *identity =
         broker_topic_identity(json_object_get(record, "properties"), self->op.made_ms, "");
-    self->done(self->owner, err, err ? "" : broker_json_text_of(identity, "id"));
+    self->done(self->owner, err, err ? "" : rt_json_text_of(identity, "id"));
     json_decref(identity);
     json_decref(record);
 }

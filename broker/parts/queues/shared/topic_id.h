@@ -1,5 +1,6 @@
-// Reads what tells a topic from an earlier or later one of its name (broker/topic_identity.h),
-// whichever broker owns it. A restore or a copy of the metadata may change the result.
+// Reads what tells a topic from an earlier or later one of its name
+// (broker/records/topic_identity.h), whichever broker owns it. A restore or a copy of the metadata
+// may change the result.
 //
 // Loop: the asking topic's.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_TOPIC_ID_H

@@ -1,9 +1,9 @@
+#include "broker/names/mirrors.h"
+#include "broker/names/share_groups.h"
 #include "broker/parts/replication/positions/arrival.h"
-#include "broker/mirror_names.h"
-#include "broker/share_names.h"
 
 #include "broker/auth/grants.h"
-#include "broker/own_names.h"
+#include "broker/names/internal_clients.h"
 #include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/positions/removals.h"
 #include "broker/parts/replication/queue_copies.h"

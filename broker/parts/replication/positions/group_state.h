@@ -68,7 +68,7 @@ void replication_mirror_put_back(struct broker_subscription *subscription);  // 
 
 // Whether other clusters are told the position of a subscription of any kind.
 bool replication_position_travels(const struct broker_subscription *subscription);
-// Whether the namespace is inherited (broker/sharing.h).
+// Whether the namespace is inherited (broker/records/namespace_sharing.h).
 bool replication_groups_stay_local(const struct broker_topic *topic);
 // The same from the numbers of a stored cursor, if they are a group's; otherwise false. Pure.
 bool replication_stored_group_travels(struct rt_bytes name, const struct proto_ml_number *numbers,

@@ -2,8 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/gaps.h"
-#include "broker/mirror_names.h"
+#include "broker/names/mirrors.h"
 #include "broker/parts/replication/markers.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/lacks.h"
@@ -11,6 +10,7 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/mirror.h"
+#include "broker/types/unreplicated_state.h"
 #include "runtime/log.h"
 
 enum { MS_PER_S = 1000 };

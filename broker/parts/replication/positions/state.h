@@ -2,11 +2,11 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
 
-#include "broker/gaps.h"
-#include "broker/json.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/positions/origins.h"
 #include "broker/parts/replication/positions/positions.h"
+#include "broker/types/unreplicated_state.h"
+#include "runtime/json/json.h"
 
 #define POSITIONS_TOLD "geminga.told"  // a position: reports have covered the log up to here
 #define POSITIONS_WITHHELD "geminga.withheld"  // a position: see replication_position_withhold

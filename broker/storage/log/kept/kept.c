@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/own_names.h"
-#include "broker/pulsar_codes.h"
+#include "broker/names/internal_clients.h"
+#include "broker/types/pulsar_codes.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/text/base64.h"
 

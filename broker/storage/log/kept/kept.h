@@ -18,9 +18,9 @@
 #ifndef GEMINGA_BROKER_STORAGE_LOG_KEPT_KEPT_H
 #define GEMINGA_BROKER_STORAGE_LOG_KEPT_KEPT_H
 
-#include "broker/json.h"
 #include "broker/storage/log/pages/pages.h"
 #include "runtime/arena.h"
+#include "runtime/json/json.h"
 
 // Each return writes this record, so its version counts them.
 #define BROKER_KEPT_ROOT "/deleted-topics"

@@ -1,7 +1,7 @@
 // Half messages on two whole brokers, under faults that are drawn from a seed.
 #include <stdio.h>
 
-#include "broker/half_names.h"
+#include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/halves.h"
 #include "broker/storage/log/managed_internal.h"
 #include "tests/lib/seeds.h"

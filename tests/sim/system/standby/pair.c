@@ -203,11 +203,11 @@ void pair_await(bool (*condition)(void), const char *rule, const char *what) {
         char standby[300];
         pair_ask(site_of(WEST), "status", NULL);
         snprintf(standby, sizeof(standby), "%s, %s", standby_state_name(pair_role(WEST)->state),
-                 broker_json_text_of(rest_json(NULL), "problem"));
+                 rt_json_text_of(rest_json(NULL), "problem"));
         pair_ask(site_of(EAST), "status", NULL);
         rule_overdue(rule, "%s. The standby: %s. The primary: %s, %.250s", what, standby,
                      standby_state_name(pair_role(EAST)->state),
-                     broker_json_text_of(rest_json(NULL), "problem"));
+                     rt_json_text_of(rest_json(NULL), "problem"));
     }
 }
 

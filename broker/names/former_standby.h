@@ -1,0 +1,11 @@
+// Names of what the standby namespaces of release 0.4 may have left in a cluster.
+#ifndef GEMINGA_BROKER_NAMES_FORMER_STANDBY_H
+#define GEMINGA_BROKER_NAMES_FORMER_STANDBY_H
+
+#define BROKER_STANDBY_PATH "/admin/standby"  // followed by /TENANT/NAMESPACE
+// Ends the name of the topic that has the messages which a former active cluster had not sent.
+#define BROKER_UNSENT_SUFFIX "-unsent"
+// Keeps such messages in their own topic if that topic lacks them. Neither it nor they expire.
+#define BROKER_UNSENT_SUBSCRIPTION "standby-unsent"
+
+#endif

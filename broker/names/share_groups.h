@@ -1,0 +1,20 @@
+// The subscriptions whose messages are lent to the members of a group (broker/service/leases). Each
+// lasts as long as its group, needs the right on it, and travels to other clusters. Pure.
+#ifndef GEMINGA_BROKER_NAMES_SHARE_GROUPS_H
+#define GEMINGA_BROKER_NAMES_SHARE_GROUPS_H
+
+#include "broker/names/internal_clients.h"
+
+#define BROKER_POP_GROUP_PREFIX "rocketmq-pop."
+
+// Removes the prefix of a share group of Kafka or a popping group of RocketMQ, if there is one.
+static inline bool broker_share_prefix_strip(struct rt_bytes *subscription) {
+    return rt_bytes_strip(subscription, BROKER_SHARE_GROUP_PREFIX) ||
+           rt_bytes_strip(subscription, BROKER_POP_GROUP_PREFIX);
+}
+
+static inline bool broker_label_is_of_leases(struct rt_bytes subscription) {
+    return broker_share_prefix_strip(&subscription);
+}
+
+#endif

@@ -1,0 +1,8 @@
+// A producer with this property is treated like Kafka's: its topic gets offsets, and its receipts
+// have these in place of the message index. It creates no topic but a missing partition.
+#ifndef GEMINGA_BROKER_TYPES_OFFSET_RECEIPTS_H
+#define GEMINGA_BROKER_TYPES_OFFSET_RECEIPTS_H
+
+#define BROKER_OFFSET_RECEIPTS "geminga.receiptOffset"
+
+#endif

@@ -1,0 +1,57 @@
+#include "broker/types/topic_loop.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/records/partitions.h"
+#include "runtime/hash.h"
+
+unsigned broker_namespace_shard(struct rt_bytes space, unsigned shard_count) {
+    return rt_hash(space.data, space.size) % shard_count;
+}
+
+// A hash alone gives one of eight loops about 12 of 64 topics. So each group of `shard_count`
+// consecutive numbers at the end of a name gets every loop once. Groups begin at a hashed loop,
+// because numbers in steps of 8 or 100 would otherwise share few loops.
+static unsigned shard_of_name(struct rt_bytes name, unsigned shard_count) {
+    enum { NUMBER_END = 1000000000 };
+    uint32_t number = 0;
+    size_t stem = name.size;
+    for (uint32_t unit = 1; unit < NUMBER_END && stem > 0; unit *= 10, stem--) {
+        uint8_t last = name.data[stem - 1];
+        if (last < '0' || last > '9') break;
+        number += unit * (uint32_t)(last - '0');
+    }
+    const uint32_t group[] = {rt_hash(name.data, stem), number / shard_count};
+    uint32_t first = stem == name.size ? group[0] : rt_hash(group, sizeof(group));
+    return (first % shard_count + number) % shard_count;
+}
+
+unsigned broker_topic_shard(const struct broker_name *name, unsigned shard_count) {
+    struct rt_bytes space = broker_name_namespace(name);
+    struct rt_bytes local = broker_name_base_local(name);
+    if (shard_count == 1) return 0;
+    if (!name->is_persistent) return broker_namespace_shard(space, shard_count);
+    size_t size = (size_t)(local.data + local.size - name->full.data);
+    uint32_t turn = name->partition < 0 ? 0 : (uint32_t)name->partition;
+    return (shard_of_name(RT_BYTES(name->full.data, size), shard_count) + turn) % shard_count;
+}
+
+// Clients name coordinators by any 64-bit number; partitions have 31 bits. Coordinators beyond do
+// not exist, and any broker may say so.
+void broker_coordinator_topic(uint64_t coordinator, char text[BROKER_COORDINATOR_NAME_SIZE],
+                              struct broker_name *name) {
+    snprintf(text, BROKER_COORDINATOR_NAME_SIZE,
+             "persistent://pulsar/system/transaction_coordinator_assign-partition-%" PRIu64,
+             coordinator & INT32_MAX);
+    rt_err err = broker_name_parse(rt_bytes_of(text), name);
+    assert(!err);
+}
+
+unsigned broker_coordinator_shard(uint64_t coordinator, unsigned shard_count) {
+    char text[BROKER_COORDINATOR_NAME_SIZE];
+    struct broker_name name;
+    broker_coordinator_topic(coordinator, text, &name);
+    return broker_topic_shard(&name, shard_count);
+}

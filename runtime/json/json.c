@@ -1,0 +1,97 @@
+#include "runtime/json/json.h"
+
+#include <string.h>
+
+#include "runtime/json/size.h"
+#include "runtime/json/sorted.h"
+
+static bool is_blank(struct rt_bytes text) {
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        if (c != ' ' && c != '\t' && c != '\r' && c != '\n') return false;
+    }
+    return true;
+}
+
+size_t rt_json_count_values(struct rt_bytes text) {
+    size_t values = 1;
+    bool is_quoted = false;
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        if (c == '"') is_quoted = !is_quoted;
+        if (is_quoted)
+            i += c == '\\';
+        else
+            values += c == ',' || c == '[' || c == '{';
+    }
+    return values;
+}
+
+bool rt_json_is_too_large(struct rt_bytes text) {
+    return text.size >= RT_JSON_VALUES_MAX && rt_json_count_values(text) > RT_JSON_VALUES_MAX;
+}
+
+static rt_err text_parse(struct rt_bytes text, size_t flags, json_t **value, struct rt_why *why) {
+    json_error_t error;
+    *value = NULL;
+    if (is_blank(text)) return RT_OK;
+    json_t *parsed = json_loadb((const char *)text.data, text.size, flags, &error);
+    if (!parsed) {
+        return rt_why_set(why, RT_EINVAL, "malformed JSON at line %d, column %d: %s", error.line,
+                          error.column, error.text);
+    }
+    if (json_is_null(parsed))
+        json_decref(parsed);
+    else
+        *value = parsed;
+    return RT_OK;
+}
+
+rt_err rt_json_parse(struct rt_bytes text, json_t **value, struct rt_why *why) {
+    return text_parse(text, JSON_DECODE_ANY, value, why);
+}
+
+rt_err rt_json_parse_content(struct rt_bytes text, json_t **value, struct rt_why *why) {
+    return text_parse(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, value, why);
+}
+
+static int append(const char *text, size_t size, void *out) {
+    rt_buf_append(out, RT_BYTES(text, size));
+    return 0;
+}
+
+void rt_json_print(const json_t *value, struct rt_buf *out) {
+    if (!value || json_dump_callback(value, append, out, JSON_COMPACT | JSON_ENCODE_ANY))
+        rt_buf_print(out, "null");
+}
+
+void rt_json_print_sorted(const json_t *value, struct rt_buf *out) {
+    json_dump_callback(value, append, out, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
+}
+
+const char *rt_json_text_of(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+bool rt_json_has_text(const json_t *list, const char *text) {
+    size_t i;
+    const json_t *item;
+    json_array_foreach(list, i, item) {
+        if (json_is_string(item) && strcmp(json_string_value(item), text) == 0) return true;
+    }
+    return false;
+}
+
+json_t *rt_json_text(struct rt_bytes text) {
+    json_t *string = json_stringn(text.size ? (const char *)text.data : "", text.size);
+    if (!string) {
+        struct rt_buf plain = {0};
+        for (size_t i = 0; i < text.size; i++)
+            rt_buf_append(&plain,
+                          text.data[i] < 0x80 ? RT_BYTES(&text.data[i], 1) : RT_BYTES_LITERAL("?"));
+        string = json_stringn((const char *)plain.data, plain.size);
+        rt_buf_fini(&plain);
+    }
+    return string;
+}
