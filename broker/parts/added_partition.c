@@ -364,8 +364,8 @@ static void on_namesake(struct meta_record_op *op, rt_err err) {
 }
 
 // A stated position stays as it is, and so does the mirror of a group's offset.
-static void added_creates(struct broker_topic *topic, struct rt_bytes name,
-                          struct broker_cursor_change *change) {
+static void before_cursor_create(struct broker_topic *topic, struct rt_bytes name,
+                                 struct broker_cursor_change *change) {
     struct broker_part *part = broker_part_of(topic, &broker_part_added_partition);
     if (!part || added_of(part)->stage != STAGE_GRACE || !is_taken(topic, name) ||
         is_mirror_name(name) ||
@@ -387,32 +387,33 @@ static void added_creates(struct broker_topic *topic, struct rt_bytes name,
 // THE TOPIC'S LIFE
 
 // Markers do not count, since replication writes them before clients know the partition.
-static enum broker_turn added_publish(struct broker_part *part, struct broker_publish *publish,
-                                      struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct added *self = added_of(part);
     struct broker_topic *topic = part->topic;
     (void)entry;
     if (self->stage != STAGE_EMPTY || publish->facts->is_marker ||
         topic->state != BROKER_TOPIC_READY || publish->producer->state != BROKER_PRODUCER_IN)
-        return BROKER_TURN_GOES_ON;
+        return BROKER_PUBLISH_CONTINUE;
     taking_begin(self);
-    return BROKER_TURN_WAITS;
+    return BROKER_PUBLISH_WAIT;
 }
 
-static void added_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     if (!err && added_of(part)->stage == STAGE_GRACE)
         arrival_note(added_of(part), publish->add.ordinal);
 }
 
-static void added_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct added *self = added_of(part);
     if (self->stage == STAGE_GRACE && part->topic->state == BROKER_TOPIC_READY &&
         now_ms(part->topic) > self->grace.end_ms)
         taking_begin(self);
 }
 
-static bool added_trims(struct broker_part *part, uint64_t *consumed) {
-    added_look_after(part);
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
+    on_periodic_check(part);
     if (added_of(part)->stage == STAGE_GRACE) *consumed = 0;
     return true;
 }
@@ -425,7 +426,7 @@ static bool grace_read(struct rt_bytes value, struct grace *grace) {
            proto_decimal_read(RT_BYTES(dot + 1, value.size - size - 1), &grace->zxid);
 }
 
-static void added_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     if (!broker_topic_is_added_partition(topic) || !topic->name.is_persistent || !topic->log ||
         managed_ledger_is_shadow(topic->log) || broker_part_of(topic, &broker_part_added_partition))
         return;
@@ -438,25 +439,25 @@ static void added_configure(struct broker_topic *topic) {
     if (taken.size) grace_begin(self, grace);
 }
 
-static void added_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct taking *taking = added_of(part)->taking;
     (void)deletes;
     if (taking && rt_timer_is_armed(&taking->retry)) rt_timer_after(&taking->retry, 0);
 }
 
-static void added_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_buf_fini(&added_of(part)->arrivals);
     rt_free(added_of(part));
 }
 
 const struct broker_part_kind broker_part_added_partition = {
     .name = "added_partition",
-    .configure = added_configure,
-    .creates = added_creates,
-    .close = added_close,
-    .end = added_end,
-    .look_after = added_look_after,
-    .trims = added_trims,
-    .publish = added_publish,
-    .stored = added_stored,
+    .on_settings_change = on_settings_change,
+    .before_cursor_create = before_cursor_create,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .limit_trim = limit_trim,
+    .check_publish = check_publish,
+    .on_append_done = on_append_done,
 };

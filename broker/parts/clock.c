@@ -123,8 +123,9 @@ static void clock_set(struct clock *self) {
 
 // PUBLISHING
 
-static enum broker_turn clock_publish(struct broker_part *part, struct broker_publish *publish,
-                                      struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct clock *self = clock_of(part);
     (void)entry;
     if (self->state == STATE_UNSET) clock_set(self);
@@ -133,11 +134,11 @@ static enum broker_turn clock_publish(struct broker_part *part, struct broker_pu
                          : (struct broker_original){0};
     bool waits = self->state == STATE_READING && part->topic->state != BROKER_TOPIC_CLOSING &&
                  publish->producer->state == BROKER_PRODUCER_IN;
-    return waits ? BROKER_TURN_WAITS : BROKER_TURN_GOES_ON;
+    return waits ? BROKER_PUBLISH_WAIT : BROKER_PUBLISH_CONTINUE;
 }
 
-static void clock_labels(struct broker_part *part, struct broker_publish *publish,
-                         struct rt_writer *fields) {
+static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
+                               struct rt_writer *fields) {
     struct clock *self = clock_of(part);
     if (publish->facts->is_replicated) (void)clock_raise(self, self->original.time_us + 1);
     bool is_estimate = self->state != STATE_RUNNING;
@@ -146,7 +147,7 @@ static void clock_labels(struct broker_part *part, struct broker_publish *publis
     broker_clock_label_write(self->label_us, is_estimate, fields);
 }
 
-static void clock_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     if (!err && publish->producer->is_replicator) clock_of(part)->last_copy = publish->add.ordinal;
 }
 
@@ -168,17 +169,18 @@ static void clock_add(struct broker_topic *topic) {
     broker_part_add(topic, &self->part, &broker_part_clock);
 }
 
-static void clock_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     if (topic->settings.replicates) clock_add(topic);
 }
 
 // A topic may get copies without sending any.
-static void clock_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     if (producer->is_replicator) clock_add(topic);
 }
 
 // The last entry stays until the wall clock has passed its time.
-static bool clock_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct clock *self = clock_of(part);
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(part->topic->log));
     if (!last || *consumed < last) return true;
@@ -188,25 +190,25 @@ static bool clock_trims(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-static void clock_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct clock *self = clock_of(part);
     (void)deletes;
     if (self->search && rt_timer_is_armed(&self->search->retry))
         rt_timer_after(&self->search->retry, 0);
 }
 
-static void clock_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(clock_of(part));
 }
 
 const struct broker_part_kind broker_part_clock = {
     .name = "clock",
-    .configure = clock_configure,
-    .arrives = clock_arrives,
-    .close = clock_close,
-    .end = clock_end,
-    .trims = clock_trims,
-    .publish = clock_publish,
-    .labels = clock_labels,
-    .stored = clock_stored,
+    .on_settings_change = on_settings_change,
+    .before_producer_add = before_producer_add,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .limit_trim = limit_trim,
+    .check_publish = check_publish,
+    .add_entry_metadata = add_entry_metadata,
+    .on_append_done = on_append_done,
 };

@@ -102,7 +102,7 @@ static struct rt_bytes property_of(const void *topic, const char *key) {
     return broker_topic_own_property(topic, key);
 }
 
-static void metadata_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     const struct broker_settings *settings = &topic->settings;
     struct rt_bytes stored = managed_ledger_property(topic->log, index_key);
     (void)has_cursor;  // it has none
@@ -128,14 +128,14 @@ static void metadata_load(struct broker_topic *topic, bool has_cursor) {
     last_read(self, broker_ledger_list_last(spans));
 }
 
-static void metadata_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(metadata_of(part));
 }
 
 // STORING
 
-static void metadata_labels(struct broker_part *part, struct broker_publish *publish,
-                            struct rt_writer *fields) {
+static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
+                               struct rt_writer *fields) {
     struct broker_entry_metadata *self = metadata_of(part);
     const struct broker_topic *topic = part->topic;
     const bool adds_time = topic->settings.adds_broker_times || self->needs_times;
@@ -177,7 +177,7 @@ static void save(struct broker_entry_metadata *self) {
                                 rt_bytes_of(self->text), on_saved);
 }
 
-static void metadata_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_entry_metadata *self = metadata_of(part);
     if (!publish->is_appended) self->index -= publish->stored.messages;
     if (err || !part->topic->settings.adds_indexes) return;
@@ -188,7 +188,7 @@ static void metadata_stored(struct broker_part *part, struct broker_publish *pub
 
 // The index has to be stored before the last entry is trimmed.
 // NOLINTNEXTLINE(readability-non-const-parameter): the table of parts gives the type
-static bool metadata_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_entry_metadata *self = metadata_of(part);
     if (!part->topic->settings.adds_indexes || self->saved == self->index) return true;
     if (*consumed < broker_ledger_list_last(managed_ledger_spans(part->topic->log))) return true;
@@ -197,8 +197,8 @@ static bool metadata_trims(struct broker_part *part, uint64_t *consumed) {
     return false;
 }
 
-static bool metadata_saves(struct broker_part *part, struct managed_op *op,
-                           managed_op_done_fn *done) {
+static bool save_before_truncate(struct broker_part *part, struct managed_op *op,
+                                 managed_op_done_fn *done) {
     struct broker_entry_metadata *self = metadata_of(part);
     if (!part->topic->settings.adds_indexes || self->index < 0) return false;
     snprintf(self->final, sizeof(self->final), "%" PRId64, self->index);
@@ -209,10 +209,10 @@ static bool metadata_saves(struct broker_part *part, struct managed_op *op,
 
 const struct broker_part_kind broker_part_entry_metadata = {
     .name = "entry_metadata",
-    .load = metadata_load,
-    .end = metadata_end,
-    .trims = metadata_trims,
-    .saves = metadata_saves,
-    .labels = metadata_labels,
-    .stored = metadata_stored,
+    .on_topic_load = on_topic_load,
+    .destroy = destroy,
+    .limit_trim = limit_trim,
+    .save_before_truncate = save_before_truncate,
+    .add_entry_metadata = add_entry_metadata,
+    .on_append_done = on_append_done,
 };

@@ -10,42 +10,42 @@ static bool client_refuse(const struct broker_topic *topic, struct broker_refusa
     return true;
 }
 
-static bool own_log_refuses(const struct broker_topic *topic,
+static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     (void)producer;
     return client_refuse(topic, refusal);
 }
 
-static bool own_log_bars(const struct broker_subscription *subscription,
-                         const struct broker_consumer *consumer, enum broker_subscription_type type,
-                         struct broker_refusal *refusal) {
+static bool reject_consumer(const struct broker_subscription *subscription,
+                            const struct broker_consumer *consumer,
+                            enum broker_subscription_type type, struct broker_refusal *refusal) {
     (void)consumer;
     (void)type;
     return client_refuse(subscription->topic, refusal);
 }
 
-static void own_log_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;
     if (broker_name_is_own_log(&topic->name))
         broker_part_add(topic, RT_NEW(struct broker_part), &broker_part_own_logs);
 }
 
-static bool own_log_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     (void)part;
     *consumed = 0;
     return false;
 }
 
-static void own_log_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(part);
 }
 
 const struct broker_part_kind broker_part_own_logs = {
     .name = "own_logs",
-    .load = own_log_load,
-    .refuses = own_log_refuses,
-    .bars = own_log_bars,
-    .trims = own_log_trims,
-    .end = own_log_end,
+    .on_topic_load = on_topic_load,
+    .reject_producer = reject_producer,
+    .reject_consumer = reject_consumer,
+    .limit_trim = limit_trim,
+    .destroy = destroy,
 };

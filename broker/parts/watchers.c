@@ -56,7 +56,7 @@ static void watchers_notify(struct broker_part *part) {
     }
 }
 
-static void watchers_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;
     watchers_notify(part);
 }
@@ -65,7 +65,7 @@ static bool watchers_use(const struct broker_part *part) {
     return !rt_list_is_empty(&watchers_of(part)->items);
 }
 
-static void watchers_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     assert(!watchers_use(part));  // each watcher holds the topic
     rt_free(watchers_of(part));
 }
@@ -77,13 +77,13 @@ struct rt_list *broker_load_observers(const struct broker_topics *topics) {
     return common ? &rt_container_of(common, struct observers, common)->items : NULL;
 }
 
-static void observers_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     struct observers *self = RT_NEW(struct observers);
     broker_common_add(topics, &self->common, &broker_part_watchers);
     rt_list_init(&self->items);
 }
 
-static void observers_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct observers *self = rt_container_of(common, struct observers, common);
     while (rt_list_pop_front(&self->items)) continue;
     rt_free(self);
@@ -101,11 +101,11 @@ static void observers_notify(struct broker_topic *topic) {
 
 const struct broker_part_kind broker_part_watchers = {
     .name = "watchers",
-    .start = observers_start,
-    .stop = observers_stop,
-    .configure = observers_notify,
-    .close = watchers_close,
-    .end = watchers_end,
-    .woken = watchers_notify,
-    .uses = watchers_use,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = on_loop_stop,
+    .on_settings_change = observers_notify,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_dispatch_wake = watchers_notify,
+    .is_in_use = watchers_use,
 };

@@ -63,7 +63,7 @@ static void enter(struct broker_topic *topic, struct broker_producer *producer) 
     producer->has_topic_epoch = self->has_epoch;
     producer->last_sequence = -1;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->joined) part->kind->joined(part, producer);
+        if (part->kind->on_producer_added) part->kind->on_producer_added(part, producer);
     }
     producer->events->ready(producer);
 }
@@ -87,7 +87,7 @@ void broker_topic_produced(struct broker_producer *producer) {
     bool was_in = producer->state >= BROKER_PRODUCER_CLAIMING;
     if (was_in) count_out(topic, producer);
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->left) part->kind->left(part, producer);
+        if (part->kind->on_producer_removed) part->kind->on_producer_removed(part, producer);
     }
     if (self->alone == producer) self->alone = NULL;
     rt_list_remove(&producer->link);
@@ -266,7 +266,8 @@ static struct broker_refusal refusal_of(const struct broker_topic *topic,
                                        "Encryption is required in this topic"};
     const struct broker_part_kind *const *kind = topic->topics->parts;
     for (struct broker_refusal refusal; *kind; kind++) {
-        if ((*kind)->refuses && (*kind)->refuses(topic, producer, &refusal)) return refusal;
+        if ((*kind)->reject_producer && (*kind)->reject_producer(topic, producer, &refusal))
+            return refusal;
     }
     if (producer->has_topic_epoch && producer->topic_epoch > EPOCH_MAX)
         return (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, "No topic ever had this epoch"};
@@ -306,7 +307,8 @@ static bool jumps_the_queue(const struct broker_admission *self,
 // Whether all parts of the topic are ready for this producer. If not, broker_topic_admit follows.
 static bool is_admitted(const struct broker_topic *topic, const struct broker_producer *producer) {
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->admits && !part->kind->admits(part, producer)) return false;
+        if (part->kind->is_producer_ready && !part->kind->is_producer_ready(part, producer))
+            return false;
     }
     return true;
 }
@@ -358,7 +360,7 @@ void broker_topic_produce(struct broker_topic *topic, struct broker_producer *pr
     rt_list_init(&producer->publishes);
     rt_list_push_back(&topic->admission.arriving, &producer->link);
     for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
-        if ((*kind)->arrives) (*kind)->arrives(topic, producer);
+        if ((*kind)->before_producer_add) (*kind)->before_producer_add(topic, producer);
     }
     look_again(topic);
 }

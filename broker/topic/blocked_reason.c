@@ -183,7 +183,8 @@ static void limits_look(const struct broker_subscription *subscription, struct l
     // only without others.
     for (const struct broker_part *part = topic->parts; part && !wait_ns; part = part->next) {
         struct broker_blocked_reason why;
-        if (part->kind->explains && part->kind->explains(part, subscription, &why) &&
+        if (part->kind->get_blocked_reason &&
+            part->kind->get_blocked_reason(part, subscription, &why) &&
             (why.block == BROKER_BLOCK_RATE || why.block == BROKER_BLOCK_RETRY_LOG))
             add(list, why);
     }
@@ -197,7 +198,8 @@ static void rest_look(const struct broker_subscription *subscription, struct lis
     uint64_t unacked = is_shared ? subscription->unacked : backlog;
     for (const struct broker_part *part = topic->parts; part; part = part->next) {
         struct broker_blocked_reason why;
-        if (part->kind->explains && part->kind->explains(part, subscription, &why) &&
+        if (part->kind->get_blocked_reason &&
+            part->kind->get_blocked_reason(part, subscription, &why) &&
             why.block != BROKER_BLOCK_MOVE_STUCK && why.block != BROKER_BLOCK_OUTRANKED)
             add(list, why);
     }
@@ -215,8 +217,8 @@ static void parts_look(const struct broker_subscription *subscription, struct li
                        enum broker_block block) {
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         struct broker_blocked_reason why;
-        if (part->kind->explains && part->kind->explains(part, subscription, &why) &&
-            why.block == block)
+        if (part->kind->get_blocked_reason &&
+            part->kind->get_blocked_reason(part, subscription, &why) && why.block == block)
             add(list, why);
     }
 }

@@ -206,7 +206,7 @@ static bool parts_keep(struct broker_subscription *subscription, struct broker_c
                        uint64_t ordinal) {
     key.slot = 0;
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->keeps_chunk && part->kind->keeps_chunk(subscription, &key, ordinal))
+        if (part->kind->is_chunk_needed && part->kind->is_chunk_needed(subscription, &key, ordinal))
             return true;
     }
     return false;

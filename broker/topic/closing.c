@@ -121,7 +121,7 @@ void broker_topic_close(struct broker_topic *topic) {
     broker_topic_hold(topic);
     broker_admission_close(topic);
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->close) part->kind->close(part, topic->is_deleting);
+        if (part->kind->on_topic_close) part->kind->on_topic_close(part, topic->is_deleting);
     }
     broker_topic_resume(topic);
     HASH_ITER (hh, topic->subscriptions, subscription, next) {

@@ -25,13 +25,14 @@ static void items_drop(struct common *self, uint64_t before_ns) {
     }
 }
 
-static void deleted_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     items_drop(self, UINT64_MAX);
     rt_free(self);
 }
 
-static const struct broker_part_kind kind = {.name = "deleted_partitions", .stop = deleted_stop};
+static const struct broker_part_kind kind = {.name = "deleted_partitions",
+                                             .on_loop_stop = on_loop_stop};
 
 // Returns whether the topic was in the table. If so, or if `adds`, it is the newest item now.
 static bool item_renew(struct broker_common *common, const struct broker_topic *topic, bool adds) {

@@ -134,8 +134,9 @@ static uint32_t delivery_count(struct broker_consumer *consumer, struct broker_d
     HASH_FIND(hh, subscription->redeliveries, &entry->ordinal, sizeof(entry->ordinal), redelivery);
     delivery->redeliveries = redelivery ? redelivery->count : 0;
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->attempts)
-            part->kind->attempts(part, consumer, entry->ordinal, &delivery->redeliveries);
+        if (part->kind->set_redelivery_count)
+            part->kind->set_redelivery_count(part, consumer, entry->ordinal,
+                                             &delivery->redeliveries);
     }
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_SENT, entry->ordinal, entry->ordinal,
                     .subscription = subscription, .consumer = consumer,

@@ -94,7 +94,8 @@ static void to_owner(struct broker_subscription *subscription, struct broker_del
 
 uint64_t broker_parts_next(const struct broker_subscription *subscription, uint64_t from) {
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->next) from = part->kind->next(part, subscription, from);
+        if (part->kind->next_deliverable)
+            from = part->kind->next_deliverable(part, subscription, from);
     }
     return from;
 }
@@ -116,15 +117,16 @@ static bool is_wanted(const struct broker_subscription *subscription, uint64_t o
 
 // Asks all features what to do with an entry. The one that has read it from another place has asked
 // them before, but the answer of some changes with time.
-static enum broker_sight parts_see(struct broker_subscription *subscription,
-                                   const struct managed_entry *entry,
-                                   const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision parts_see(struct broker_subscription *subscription,
+                                               const struct managed_entry *entry,
+                                               const struct broker_entry_facts *facts) {
     bool is_from_part = subscription->reading->is_from_part;
     const struct broker_topics *topics = subscription->topic->topics;
-    enum broker_sight sight = BROKER_SIGHT_SENT;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
     for (uint64_t rows = subscription->seeing_parts; rows && !sight; rows &= rows - 1) {
         const struct broker_part_kind *kind = topics->parts[__builtin_ctzll(rows)];
-        if (!is_from_part || kind->sees_compacted) sight = kind->sees(subscription, entry, facts);
+        if (!is_from_part || kind->filters_compacted)
+            sight = kind->filter_entry(subscription, entry, facts);
     }
     return sight;
 }
@@ -132,7 +134,9 @@ static enum broker_sight parts_see(struct broker_subscription *subscription,
 static bool parts_hold(const struct broker_subscription *subscription, uint64_t ordinal,
                        const struct broker_batch_acks **left) {
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->holds && part->kind->holds(part, subscription, ordinal, left)) return true;
+        if (part->kind->is_entry_withheld &&
+            part->kind->is_entry_withheld(part, subscription, ordinal, left))
+            return true;
     }
     return false;
 }
@@ -177,17 +181,18 @@ static bool dispatched(struct broker_subscription *subscription, const struct ma
 }
 
 // Leaves `*consumer` NULL for Key_Shared, where the key decides.
-static enum broker_sight consumer_choose(struct broker_subscription *subscription,
-                                         struct broker_delivery *delivery,
-                                         struct broker_consumer **consumer) {
-    enum broker_sight sight = BROKER_SIGHT_SENT;
+static enum broker_dispatch_decision consumer_choose(struct broker_subscription *subscription,
+                                                     struct broker_delivery *delivery,
+                                                     struct broker_consumer **consumer) {
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
     if (parts_hold(subscription, delivery->entry->ordinal, &delivery->batch))
-        sight = BROKER_SIGHT_LATER;
+        sight = BROKER_DISPATCH_DEFER;
     else if (!has_keys(subscription) && !(*consumer = taker(subscription)))
-        sight = BROKER_SIGHT_WAITS;
+        sight = BROKER_DISPATCH_WAIT;
     else if (subscription->is_filtered)
         sight = broker_parts_accept(subscription, delivery, consumer);
-    if (sight == BROKER_SIGHT_LATER) waiting_drop(subscription, delivery->entry, delivery->facts);
+    if (sight == BROKER_DISPATCH_DEFER)
+        waiting_drop(subscription, delivery->entry, delivery->facts);
     return sight;
 }
 
@@ -216,19 +221,19 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     if (is_message && has_keys(subscription) &&
         !broker_mixed_keys_admit(subscription, entry, &facts, scratch))
         return false;
-    enum broker_sight sight =
-        is_message ? parts_see(subscription, entry, &facts) : BROKER_SIGHT_SKIPPED;
+    enum broker_dispatch_decision sight =
+        is_message ? parts_see(subscription, entry, &facts) : BROKER_DISPATCH_SKIP;
     struct broker_delivery delivery = {
         .entry = entry, .facts = &facts, .batch = broker_acks_batch(acks, entry->ordinal)};
     if (!sight) sight = consumer_choose(subscription, &delivery, &consumer);
-    if (sight == BROKER_SIGHT_WAITS) return false;
+    if (sight == BROKER_DISPATCH_WAIT) return false;
     bool is_unwanted = consumer && !wants_key(consumer, &facts);
     if (!sight && consumer && !is_unwanted && broker_consumer_stops_at(consumer, &delivery))
         return false;
-    bool is_skipped = sight == BROKER_SIGHT_SKIPPED;
+    bool is_skipped = sight == BROKER_DISPATCH_SKIP;
     if (subscription->reads == BROKER_READS_AGAIN)
         (void)broker_ordinal_set_remove(&subscription->again, entry->ordinal);
-    if (sight == BROKER_SIGHT_LATER) return dispatched(subscription, entry, true);
+    if (sight == BROKER_DISPATCH_DEFER) return dispatched(subscription, entry, true);
     is_skipped |= is_unwanted;
     (void)dispatched(subscription, entry, !is_skipped);
     if (is_skipped)
@@ -429,9 +434,9 @@ static void read_start(struct broker_subscription *subscription, enum broker_rea
     read->count_max = count < max ? (unsigned)count : max;
     read->is_shared = !reads_far || needs_cache(subscription);
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        bool is_new = reads == BROKER_READS_NEW && part->kind->reads;
+        bool is_new = reads == BROKER_READS_NEW && part->kind->override_read;
         subscription->reading->is_from_part =
-            is_new && part->kind->reads(part, subscription, read, on_read);
+            is_new && part->kind->override_read(part, subscription, read, on_read);
         if (subscription->reading->is_from_part) return;
     }
     if (read->first <= last) return managed_ledger_read(subscription->topic->log, read, on_read);
@@ -473,8 +478,8 @@ static uint64_t next_new(const struct broker_subscription *subscription) {
 static uint64_t parts_feed(struct broker_subscription *subscription, uint64_t permits) {
     if (!broker_subscription_is_shared(subscription)) return 0;
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (!part->kind->feeds) continue;
-        part->kind->feeds(part, subscription, permits);
+        if (!part->kind->release_withheld) continue;
+        part->kind->release_withheld(part, subscription, permits);
         uint64_t ordinal = next_again(subscription);
         if (ordinal) return ordinal;
     }
@@ -486,8 +491,8 @@ static bool parts_rank(struct broker_subscription *subscription) {
     bool is_ranked = false;
     if (subscription->type != BROKER_SUB_SHARED) return false;
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (!part->kind->ranks) continue;
-        part->kind->ranks(part, subscription);
+        if (!part->kind->order_by_priority) continue;
+        part->kind->order_by_priority(part, subscription);
         is_ranked = true;
     }
     return is_ranked;
@@ -574,7 +579,8 @@ static void dispatch(struct rt_account_wait *turn) {
     end_tell(subscription);
     if (subscription->has_oversized) broker_oversized_review(subscription);
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->waits && part->kind->waits(part, subscription)) return;
+        if (part->kind->is_dispatch_paused && part->kind->is_dispatch_paused(part, subscription))
+            return;
     }
     bool has_rate = broker_subscription_has_rate(subscription);
     struct broker_entry_messages scratch = {0};
@@ -610,7 +616,7 @@ uint64_t broker_parts_seeing(const struct broker_topics *topics) {
     uint64_t rows = 0;
     for (unsigned i = 0; topics->parts[i]; i++) {
         assert(i < 64);
-        if (topics->parts[i]->sees) rows |= UINT64_C(1) << i;
+        if (topics->parts[i]->filter_entry) rows |= UINT64_C(1) << i;
     }
     return rows;
 }

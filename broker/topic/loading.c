@@ -69,7 +69,7 @@ static void on_rolled(struct managed_events *events) {
     struct broker_topic *topic = rt_container_of(events, struct broker_topic, events);
     const struct broker_part_kind *const *kind = topic->topics->parts;
     for (; *kind && topic->state == BROKER_TOPIC_READY; kind++) {
-        if ((*kind)->rolled) (*kind)->rolled(topic);
+        if ((*kind)->on_ledger_rollover) (*kind)->on_ledger_rollover(topic);
     }
 }
 
@@ -100,7 +100,8 @@ static void missing_topic_fail(struct broker_topic *topic) {
 void broker_topic_converted(struct broker_topic *topic) {
     struct rt_buf path = {0};
     for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
-        if (!topic->err && (*kind)->converts && (*kind)->converts(topic)) return;
+        if (!topic->err && (*kind)->migrate_stored_data && (*kind)->migrate_stored_data(topic))
+            return;
     }
     rt_arena_clear(&topic->loading->arena);
     path_of(topic, &path);

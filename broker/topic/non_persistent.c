@@ -89,9 +89,10 @@ void broker_topic_pass(struct broker_topic *topic, const struct broker_entry_fac
     struct broker_subscription *subscription = topic->subscriptions;
     struct broker_pieces *pieces = NULL;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->passes) part->kind->passes(part, facts, payload);
-        if (part->kind->splits && facts->is_batch && !pieces)
-            (void)part->kind->splits(part, payload, &pieces);
+        if (part->kind->on_nonpersistent_entry)
+            part->kind->on_nonpersistent_entry(part, facts, payload);
+        if (part->kind->split_batch && facts->is_batch && !pieces)
+            (void)part->kind->split_batch(part, payload, &pieces);
     }
     for (; subscription; subscription = subscription->hh.next) {
         const bool has_keys = subscription->type == BROKER_SUB_KEY_SHARED;

@@ -24,7 +24,7 @@ void broker_part_add(struct broker_topic *topic, struct broker_part *part,
     assert(part->producer_note + kind->producer_bytes <= BROKER_PRODUCER_NOTES);
     part->next = *at;
     *at = part;
-    if (kind->happened) topic->has_listener = true;
+    if (kind->on_entry_event) topic->has_listener = true;
 }
 
 struct broker_part *broker_part_of(const struct broker_topic *topic,
@@ -38,17 +38,17 @@ void broker_parts_end(struct broker_topic *topic) {
     while (topic->parts) {
         struct broker_part *part = topic->parts;
         topic->parts = part->next;
-        part->kind->end(part);
+        part->kind->destroy(part);
     }
 }
 
-enum broker_sight broker_parts_accept(struct broker_subscription *subscription,
-                                      const struct broker_delivery *delivery,
-                                      struct broker_consumer **consumer) {
-    enum broker_sight sight = BROKER_SIGHT_SENT;
+enum broker_dispatch_decision broker_parts_accept(struct broker_subscription *subscription,
+                                                  const struct broker_delivery *delivery,
+                                                  struct broker_consumer **consumer) {
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
     for (struct broker_part *part = subscription->topic->parts; part && !sight; part = part->next) {
-        if (part->kind->accepts)
-            sight = part->kind->accepts(part, subscription, delivery, consumer);
+        if (part->kind->select_consumer)
+            sight = part->kind->select_consumer(part, subscription, delivery, consumer);
     }
     return sight;
 }
@@ -57,7 +57,7 @@ const struct broker_batch_acks *broker_parts_cut(struct broker_consumer *consume
                                                  struct broker_delivery *delivery) {
     const struct broker_batch_acks *rest = NULL;
     for (struct broker_part *part = consumer->subscription->topic->parts; part; part = part->next) {
-        if (part->kind->cuts) rest = part->kind->cuts(part, consumer, delivery);
+        if (part->kind->filter_batch) rest = part->kind->filter_batch(part, consumer, delivery);
     }
     return rest;
 }
@@ -98,6 +98,6 @@ void broker_commons_stop(struct broker_topics *topics) {
     while (topics->commons) {
         struct broker_common *common = topics->commons;
         topics->commons = common->next;
-        common->kind->stop(common);
+        common->kind->on_loop_stop(common);
     }
 }

@@ -88,7 +88,7 @@ struct broker_producer {
     // A replicator's entry was refused, or any has failed. Later ones are not stored, because that
     // one would then count as a duplicate when it is sent again.
     bool is_stopped;
-    bool is_held_back;  // some of its entries wait for a feature (BROKER_TURN_WAITS)
+    bool is_held_back;  // some of its entries wait for a feature (BROKER_PUBLISH_WAIT)
     uint64_t notes[BROKER_PRODUCER_NOTES / 8];
     struct rt_list link;
     UT_hash_handle hh;         // in admission.named, in the states CLAIMING and IN

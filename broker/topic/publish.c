@@ -57,7 +57,7 @@ static void refuse(struct broker_publish *publish, enum broker_reason reason, co
 
 static void parts_stored(struct broker_publish *publish, rt_err err) {
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (part->kind->stored) part->kind->stored(part, publish, err);
+        if (part->kind->on_append_done) part->kind->on_append_done(part, publish, err);
     }
 }
 
@@ -94,21 +94,22 @@ static bool is_encrypted(struct rt_bytes entry) {
 // Tells the parts in front of `end` that the entry, which they let go on, is not stored.
 static void parts_undo(struct broker_publish *publish, const struct broker_part *end) {
     for (struct broker_part *part = publish->topic->parts; part != end; part = part->next) {
-        if (part->kind->publish && part->kind->stored)
-            part->kind->stored(part, publish, RT_EREFUSED);
+        if (part->kind->check_publish && part->kind->on_append_done)
+            part->kind->on_append_done(part, publish, RT_EREFUSED);
     }
 }
 
 // Asks the parts of the topic whether the entry is to be stored.
-static enum broker_turn parts_decide(struct broker_publish *publish, struct rt_bytes entry) {
+static enum broker_publish_decision parts_decide(struct broker_publish *publish,
+                                                 struct rt_bytes entry) {
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (!part->kind->publish) continue;
-        enum broker_turn turn = part->kind->publish(part, publish, entry);
-        if (turn == BROKER_TURN_GOES_ON) continue;
+        if (!part->kind->check_publish) continue;
+        enum broker_publish_decision turn = part->kind->check_publish(part, publish, entry);
+        if (turn == BROKER_PUBLISH_CONTINUE) continue;
         parts_undo(publish, part);
         return turn;
     }
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 // Counts the entry against a rate limit. Returns the nanoseconds that its producer has to wait, or
@@ -161,7 +162,7 @@ static struct rt_bytes label_write(struct broker_publish *publish,
     struct rt_writer fields =
         rt_writer_over(memory + LABEL_HEAD_SIZE, BROKER_ENTRY_HEADROOM - LABEL_HEAD_SIZE);
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (part->kind->labels) part->kind->labels(part, publish, &fields);
+        if (part->kind->add_entry_metadata) part->kind->add_entry_metadata(part, publish, &fields);
     }
     assert(!rt_writer_failed(&fields));
     if (!fields.written) return (struct rt_bytes){0};
@@ -192,8 +193,8 @@ static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     struct rt_slice stamped = {0}, sent = entry;
     uint8_t memory[BROKER_ENTRY_HEADROOM];
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (!part->kind->stamps) continue;
-        entry = part->kind->stamps(part, publish, entry);
+        if (!part->kind->rewrite_entry) continue;
+        entry = part->kind->rewrite_entry(part, publish, entry);
         rt_slice_drop(&stamped);
         stamped = entry;
     }
@@ -241,11 +242,11 @@ static void hold_back(struct broker_publish *publish, struct rt_slice entry) {
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
     publish->facts = facts;
-    enum broker_turn turn = parts_decide(publish, rt_slice_bytes(entry));
-    if (turn == BROKER_TURN_WAITS) return hold_back(publish, entry);
-    if (turn == BROKER_TURN_REFUSED)
+    enum broker_publish_decision turn = parts_decide(publish, rt_slice_bytes(entry));
+    if (turn == BROKER_PUBLISH_WAIT) return hold_back(publish, entry);
+    if (turn == BROKER_PUBLISH_REJECT)
         return refuse(publish, publish->refusal.reason, publish->refusal.why);
-    if (turn == BROKER_TURN_DUPLICATE) {
+    if (turn == BROKER_PUBLISH_DUPLICATE) {
         publish->position = (struct proto_ml_position){-1, -1};
         return over_later(publish, RT_OK);
     }
@@ -315,8 +316,8 @@ static void batch_submit(struct broker_publish *publish, const struct broker_ent
                          struct rt_slice entry) {
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
         struct broker_pieces *pieces = NULL;
-        if (!part->kind->splits) continue;
-        if (part->kind->splits(part, entry, &pieces) == BROKER_TURN_WAITS)
+        if (!part->kind->split_batch) continue;
+        if (part->kind->split_batch(part, entry, &pieces) == BROKER_PUBLISH_WAIT)
             return hold_back(publish, entry);
         if (pieces) return pieces_submit(publish, pieces);
     }
@@ -336,7 +337,7 @@ static void entry_submit(struct broker_publish *publish, const struct broker_ent
 
 static void enlist(struct broker_topic *topic) {
     for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
-        if ((*kind)->enlists) (*kind)->enlists(topic);
+        if ((*kind)->before_txn_publish) (*kind)->before_txn_publish(topic);
     }
 }
 

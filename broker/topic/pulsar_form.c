@@ -42,7 +42,7 @@ static void memory_release(struct rt_timer *timer) {
     rt_buf_fini(&self->output);
 }
 
-static void converter_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct converter *self = rt_container_of(common, struct converter, common);
     rt_timer_cancel(&self->expiry);
     memory_release(&self->expiry);
@@ -50,7 +50,7 @@ static void converter_stop(struct broker_common *common) {
 }
 
 static const struct broker_part_kind converter_kind = {.name = "pulsar_form",
-                                                       .stop = converter_stop};
+                                                       .on_loop_stop = on_loop_stop};
 
 // While the table closes, nothing would stop a new converter, so the caller has to.
 static struct converter *converter_get(struct broker_topics *topics) {
@@ -116,7 +116,7 @@ struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
     bool is_shared = use == BROKER_FOR_CONSUMER && HASH_COUNT(topic->subscriptions) > 1;
     struct rt_slice result = is_shared ? entry_convert_once(self, topic, entry, &facts->parts)
                                        : entry_convert(self, topic, entry, use, &facts->parts);
-    if (topic->topics->is_closing) converter_stop(&self->common);
+    if (topic->topics->is_closing) on_loop_stop(&self->common);
     rt_err err = broker_entry_facts(rt_slice_bytes(result), facts);
     assert(!err);
     return result;

@@ -84,7 +84,7 @@ size_t broker_topic_subscribing(const struct broker_topic *topic) {
 static void parts_tell_opened(struct broker_subscription *made) {
     const struct broker_part_kind *const *kind = made->topic->topics->parts;
     for (; *kind; kind++) {
-        if ((*kind)->opened) (*kind)->opened(made);
+        if ((*kind)->on_subscription_open) (*kind)->on_subscription_open(made);
     }
 }
 
@@ -164,7 +164,7 @@ void broker_topic_cursor_open(struct broker_topic *topic, struct rt_bytes name, 
     change->holds = 1;
     rt_list_push_back(&change->waits, &wait->link);
     for (; *kind && topic->state == BROKER_TOPIC_READY; kind++) {
-        if ((*kind)->creates) (*kind)->creates(topic, name, change);
+        if ((*kind)->before_cursor_create) (*kind)->before_cursor_create(topic, name, change);
     }
     broker_cursor_creation_resume(change, RT_OK);
 }
@@ -244,7 +244,8 @@ static void cursor_end(struct broker_subscription *subscription, bool deletes,
     change->deletes = deletes && !subscription->topic->keeping;
     change->ending = ending;
     for (; *kind; kind++) {
-        if ((*kind)->closes) (*kind)->closes(subscription, deletes);
+        if ((*kind)->before_subscription_close)
+            (*kind)->before_subscription_close(subscription, deletes);
     }
     broker_cursor_drop(change);
 }
@@ -333,6 +334,6 @@ void broker_topic_cursors_load(struct broker_topic *topic) {
         bool has_cursor = false;
         for (size_t i = 0; i < listed->name_count && (*kind)->cursor; i++)
             has_cursor |= rt_bytes_equal(listed->names[i], rt_bytes_of((*kind)->cursor));
-        if ((*kind)->load) (*kind)->load(topic, has_cursor);
+        if ((*kind)->on_topic_load) (*kind)->on_topic_load(topic, has_cursor);
     }
 }

@@ -129,7 +129,7 @@ void broker_topic_wake(struct broker_topic *topic) {
         if (subscription->consumer_count) broker_subscription_wake(subscription);
     }
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->woken) part->kind->woken(part);
+        if (part->kind->on_dispatch_wake) part->kind->on_dispatch_wake(part);
     }
 }
 
@@ -168,7 +168,7 @@ void broker_topic_trimmed(struct broker_topic *topic) {
 
 void broker_topic_parts_configure(struct broker_topic *topic) {
     for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
-        if ((*kind)->configure) (*kind)->configure(topic);
+        if ((*kind)->on_settings_change) (*kind)->on_settings_change(topic);
     }
 }
 
@@ -188,7 +188,7 @@ bool broker_topic_is_used(const struct broker_topic *topic) {
         if (subscription->consumer_count) return true;
     }
     for (const struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->uses && part->kind->uses(part)) return true;
+        if (part->kind->is_in_use && part->kind->is_in_use(part)) return true;
     }
     return !rt_list_is_empty(&topic->producers);
 }

@@ -326,8 +326,8 @@ static inline uint64_t broker_topic_last_readable(const struct broker_topic *top
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     return topic->held_from && topic->held_from <= last ? topic->held_from - 1 : last;
 }
-// Asks the features again about entries that wait for one of them (BROKER_TURN_WAITS). If the topic
-// closes, they fail, and their clients send them again.
+// Asks the features again about entries that wait for one of them (BROKER_PUBLISH_WAIT). If the
+// topic closes, they fail, and their clients send them again.
 void broker_topic_resume(struct broker_topic *topic);
 // Calls broker_topic_wake after a second.
 void broker_topic_retry(struct broker_topic *topic);

@@ -54,7 +54,7 @@ void broker_topics_init(struct broker_topics *topics, struct broker_storage *sto
     topics->options.pending_bytes_max = SIZE_MAX / 2;  // connections have limits instead
     rt_list_init(&topics->gap_sources);
     for (; *parts; parts++) {
-        if ((*parts)->start) (*parts)->start(topics);
+        if ((*parts)->on_loop_start) (*parts)->on_loop_start(topics);
     }
     broker_bundle_loads_init(topics);
     broker_departures_init(topics);

@@ -115,7 +115,8 @@ uint64_t broker_topic_trimmable(const struct broker_topic *topic) {
 uint64_t broker_topic_last_discarded(const struct broker_topic *topic) {
     uint64_t last = 0;
     for (const struct broker_part *part = topic->parts; part; part = part->next) {
-        uint64_t own = part->kind->discards ? part->kind->discards(part) : 0;
+        uint64_t own =
+            part->kind->last_discardable_entry ? part->kind->last_discardable_entry(part) : 0;
         if (own > last) last = own;
     }
     return last;
@@ -129,7 +130,7 @@ void broker_topic_trim(struct broker_topic *topic) {
     uint64_t consumed = broker_topic_trimmable(topic), thinnable = last_thinnable(topic, consumed);
     uint64_t last = thinnable ? thinnable : consumed;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->trims && !part->kind->trims(part, &last)) return;
+        if (part->kind->limit_trim && !part->kind->limit_trim(part, &last)) return;
     }
     struct trimming *trimming = RT_NEW(struct trimming);
     *trimming = (struct trimming){
@@ -170,7 +171,9 @@ static void on_saved(struct managed_op *op, rt_err err) {
     while (!err && topic->state == BROKER_TOPIC_READY && truncation->next) {
         struct broker_part *part = truncation->next;
         truncation->next = part->next;
-        if (part->kind->saves && part->kind->saves(part, op, on_saved)) return;
+        if (part->kind->save_before_truncate &&
+            part->kind->save_before_truncate(part, op, on_saved))
+            return;
     }
     if (!err && topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
     if (err) return on_truncated(op, err);

@@ -416,7 +416,7 @@ static void adopt_and_trim(struct rt_task *task) {
     cr_assert_eq(broker_compaction_adopt(cursor, broker_compaction_figures(world.topic).ledger,
                                          broker_ledger_list_end(spans), NULL),
                  RT_OK);
-    cr_expect(part->kind->trims(part, &consumed));
+    cr_expect(part->kind->limit_trim(part, &consumed));
     cr_expect_eq(consumed, 5, "%llu", (unsigned long long)consumed);
     world.is_over = true;
 }

@@ -437,7 +437,7 @@ bool broker_compaction_is_due(const struct broker_topic *topic) {
 
 // THE TOPIC'S LIFE
 
-static void compaction_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     size_t count;
     if (!subscription->is_system) return;
     struct broker_compaction *self = part_get(subscription->topic);
@@ -458,7 +458,7 @@ static void compaction_opened(struct broker_subscription *subscription) {
     named_open(self);
 }
 
-static void compaction_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_compaction *self = broker_compaction_of(subscription->topic);
     if (!self || self->cursor != subscription) return;
     deletes &= !subscription->topic->keeping;  // the compacted ledger may have the only copy
@@ -480,7 +480,7 @@ const char *broker_compaction_protects(const struct broker_subscription *subscri
            "topic to delete them";
 }
 
-static bool compaction_bars(const struct broker_subscription *subscription,
+static bool reject_consumer(const struct broker_subscription *subscription,
                             const struct broker_consumer *consumer,
                             enum broker_subscription_type type, struct broker_refusal *refusal) {
     const char *why = broker_compaction_protects(subscription);
@@ -492,7 +492,7 @@ static bool compaction_bars(const struct broker_subscription *subscription,
 
 // With a threshold the cursor exists from the beginning, so that nothing is trimmed from the log
 // that no compaction has seen.
-static void compaction_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_compaction *self = broker_compaction_of(topic);
     bool is_cleanup = broker_cleanup_is_on(topic);
     if (!self && !is_on(topic) && !is_cleanup && !broker_compaction_ledgers(topic).size) return;
@@ -505,7 +505,7 @@ static void compaction_configure(struct broker_topic *topic) {
     if (!self->run && !self->is_due) clean(self);
 }
 
-static void compaction_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
     (void)deletes;
     rt_timer_cancel(&self->retry);
@@ -514,7 +514,7 @@ static void compaction_close(struct broker_part *part, bool deletes) {
     if (self->run && !self->is_external) broker_compaction_run_cancel(self->run);
 }
 
-static void compaction_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
     assert(!self->run);
     rt_timer_cancel(&self->cleanup_check);
@@ -527,7 +527,7 @@ static void compaction_end(struct broker_part *part) {
 // stored, the next owner of the topic would need the entries behind its former position.
 // Nothing is trimmed while the cursor of a topic with a threshold is missing, because it could not
 // be created: the policies in __change_events have no other cursor.
-static bool compaction_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
     if (!self->cursor && is_on(part->topic)) {
         cursor_create(self);
@@ -540,22 +540,23 @@ static bool compaction_trims(struct broker_part *part, uint64_t *consumed) {
 }
 
 // `summary` and `kept` are those of the stored cursor.
-static uint64_t compaction_discards(const struct broker_part *part) {
+static uint64_t last_discardable_entry(const struct broker_part *part) {
     const struct broker_compaction *self =
         rt_container_of(part, const struct broker_compaction, part);
     return self->compacted && self->summary.made_ms ? self->kept : 0;
 }
 
-const struct broker_part_kind broker_part_compaction = {.name = "compaction",
-                                                        .start = broker_compaction_monitor_start,
-                                                        .stop = broker_compaction_monitor_stop,
-                                                        .opened = compaction_opened,
-                                                        .closes = compaction_closes,
-                                                        .bars = compaction_bars,
-                                                        .configure = compaction_configure,
-                                                        .close = compaction_close,
-                                                        .end = compaction_end,
-                                                        .trims = compaction_trims,
-                                                        .discards = compaction_discards,
-                                                        .waits = broker_compaction_waits,
-                                                        .reads = broker_compaction_reads};
+const struct broker_part_kind broker_part_compaction = {
+    .name = "compaction",
+    .on_loop_start = broker_compaction_monitor_start,
+    .on_loop_stop = broker_compaction_monitor_stop,
+    .on_subscription_open = on_subscription_open,
+    .before_subscription_close = before_subscription_close,
+    .reject_consumer = reject_consumer,
+    .on_settings_change = on_settings_change,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .limit_trim = limit_trim,
+    .last_discardable_entry = last_discardable_entry,
+    .is_dispatch_paused = broker_compaction_waits,
+    .override_read = broker_compaction_reads};

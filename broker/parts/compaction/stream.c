@@ -23,15 +23,15 @@ static void end(struct broker_compaction_stream *self, rt_err err) {
 }
 
 // Asks the features of the topic, as before a delivery.
-static enum broker_sight sight_of(const struct broker_compaction_stream *self,
-                                  const struct managed_entry *entry) {
+static enum broker_dispatch_decision sight_of(const struct broker_compaction_stream *self,
+                                              const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    enum broker_sight sight = BROKER_SIGHT_SENT;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker)
-        return BROKER_SIGHT_SKIPPED;
+        return BROKER_DISPATCH_SKIP;
     for (; *kind && !sight; kind++) {
-        if ((*kind)->sees) sight = (*kind)->sees(self->cursor, entry, &facts);
+        if ((*kind)->filter_entry) sight = (*kind)->filter_entry(self->cursor, entry, &facts);
     }
     return sight;
 }
@@ -57,12 +57,12 @@ static int64_t offsets_count(struct broker_compaction_stream *self,
 static bool offer(struct broker_compaction_stream *self, const struct managed_entry *entry) {
     bool is_in_log = self->index < 0;
     if (!is_in_log && entry->ordinal >= self->first) return true;  // it is read from the log
-    enum broker_sight sight = is_in_log ? sight_of(self, entry) : BROKER_SIGHT_SENT;
-    if (sight == BROKER_SIGHT_WAITS) {
+    enum broker_dispatch_decision sight = is_in_log ? sight_of(self, entry) : BROKER_DISPATCH_SEND;
+    if (sight == BROKER_DISPATCH_WAIT) {
         rt_timer_after(&self->retry, WAIT_MS * RT_NS_PER_MS);
         return false;
     }
-    if (sight == BROKER_SIGHT_LATER) {
+    if (sight == BROKER_DISPATCH_DEFER) {
         self->end = entry->ordinal - 1;
         self->ordinal = entry->ordinal;
         entries_drop(self);
@@ -70,7 +70,7 @@ static bool offer(struct broker_compaction_stream *self, const struct managed_en
         return false;
     }
     int64_t behind = offsets_count(self, entry);
-    if (sight != BROKER_SIGHT_SKIPPED && !self->take(self, entry)) return false;
+    if (sight != BROKER_DISPATCH_SKIP && !self->take(self, entry)) return false;
     self->next_offset = behind;
     return true;
 }

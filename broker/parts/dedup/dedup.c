@@ -182,7 +182,8 @@ static void snapshot(struct broker_dedup *self) {
     if (self->saved != self->known) snapshot_store(self);
 }
 
-static bool dedup_saves(struct broker_part *part, struct managed_op *op, managed_op_done_fn *done) {
+static bool save_before_truncate(struct broker_part *part, struct managed_op *op,
+                                 managed_op_done_fn *done) {
     struct broker_dedup *self = dedup_of(part);
     if (self->state != BROKER_DEDUP_ON) return false;
     snapshot(self);
@@ -190,14 +191,14 @@ static bool dedup_saves(struct broker_part *part, struct managed_op *op, managed
     return true;
 }
 
-static void dedup_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct broker_dedup *self = dedup_of(part);
     if (self->state != BROKER_DEDUP_ON) return;
     if (now_ms(self) - self->saved_ms >= part->topic->settings.dedup_snapshot_s * UINT64_C(1000))
         snapshot(self);
 }
 
-static bool dedup_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct broker_dedup *self = dedup_of(part);
     // A snapshot that could not be read yet may need the entries.
     if (self->state == BROKER_DEDUP_FAILED || self->state == BROKER_DEDUP_OPENING) return false;
@@ -351,7 +352,8 @@ static struct broker_dedup *dedup_new(struct broker_topic *topic) {
     return self;
 }
 
-static void dedup_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
     if (!is_lasting(producer) || !topic->name.is_persistent) return;
     if (managed_ledger_is_shadow(topic->log)) return;  // it stores no entries, so none is doubled
@@ -361,7 +363,7 @@ static void dedup_arrives(struct broker_topic *topic, const struct broker_produc
 }
 
 // If deduplication is off now, the cursor that was found is deleted once it is open.
-static void dedup_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (!topic->settings.deduplicates && !has_cursor) return;
     struct broker_dedup *self = dedup_new(topic);
     self->is_loading = true;
@@ -381,13 +383,13 @@ static void configure(struct broker_dedup *self) {
     cursor_end(self, true);
 }
 
-static void dedup_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
     if (!topic->name.is_persistent || (!part && !topic->settings.deduplicates)) return;
     configure(part ? dedup_of(part) : dedup_new(topic));
 }
 
-static void dedup_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_dedup *self = dedup_of(part);
     if (self->state == BROKER_DEDUP_FAILED) {
         rt_timer_cancel(&self->work->again);
@@ -401,7 +403,7 @@ static void dedup_close(struct broker_part *part, bool deletes) {
     cursor_end(self, deletes);
 }
 
-static void dedup_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_dedup *self = dedup_of(part);
     assert(self->state == BROKER_DEDUP_OFF);
     broker_dedup_table_fini(&self->sequences);
@@ -417,7 +419,7 @@ static bool has_orphans(const struct broker_dedup *self) {
     return sender != NULL;
 }
 
-static bool dedup_admits(struct broker_part *part, const struct broker_producer *producer) {
+static bool is_producer_ready(struct broker_part *part, const struct broker_producer *producer) {
     const struct broker_dedup *self = dedup_of(part);
     // If it closes after a failure, it begins again.
     bool is_off = self->state == BROKER_DEDUP_OFF ||
@@ -434,7 +436,7 @@ static bool dedup_admits(struct broker_part *part, const struct broker_producer 
     return broker_replication_admits(producer, last, sender->source->stored.ledger_ms);
 }
 
-static void dedup_joined(struct broker_part *part, struct broker_producer *producer) {
+static void on_producer_added(struct broker_part *part, struct broker_producer *producer) {
     struct broker_dedup *self = dedup_of(part);
     if (self->state != BROKER_DEDUP_ON) return;
     sender_hold(self, producer);
@@ -444,7 +446,7 @@ static void dedup_joined(struct broker_part *part, struct broker_producer *produ
     sender->source->is_continuous = sender->source->has_new_log = false;
 }
 
-static void dedup_left(struct broker_part *part, struct broker_producer *producer) {
+static void on_producer_removed(struct broker_part *part, struct broker_producer *producer) {
     sender_drop(dedup_of(part), producer);
 }
 
@@ -476,41 +478,42 @@ static bool sends(struct broker_dedup_producer *sender, const struct broker_publ
 // sequence ids of the original producer are used then, although a local producer may have the same
 // name. This is only done if the topic deduplicates: a producer without deduplication may begin
 // again with lower sequence ids, and its messages would be lost.
-static enum broker_turn old_replicator_publish(struct broker_dedup *self,
-                                               const struct broker_publish *publish,
-                                               const struct broker_sequence_ids *ids,
-                                               struct publish_note *note) {
-    if (!self->part.topic->settings.deduplicates) return BROKER_TURN_GOES_ON;
+static enum broker_publish_decision old_replicator_publish(struct broker_dedup *self,
+                                                           const struct broker_publish *publish,
+                                                           const struct broker_sequence_ids *ids,
+                                                           struct publish_note *note) {
+    if (!self->part.topic->settings.deduplicates) return BROKER_PUBLISH_CONTINUE;
     struct broker_dedup_producer *sender =
         broker_dedup_producer_hold(&self->sequences, ids->producer);
     bool is_new = sends(sender, publish, ids);
     broker_dedup_producer_drop(&self->sequences, sender, now_ms(self));
     if (is_new) note->sender = sender;  // kept while it is pending
-    return is_new ? BROKER_TURN_GOES_ON : BROKER_TURN_DUPLICATE;
+    return is_new ? BROKER_PUBLISH_CONTINUE : BROKER_PUBLISH_DUPLICATE;
 }
 
-static enum broker_turn dedup_publish(struct broker_part *part, struct broker_publish *publish,
-                                      struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct broker_dedup *self = dedup_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     struct broker_dedup_producer *sender = producer_note(self, publish->producer)->sender;
     if (self->state == BROKER_DEDUP_OFF || self->state == BROKER_DEDUP_CLOSING ||
         self->state == BROKER_DEDUP_FAILED)
-        return BROKER_TURN_GOES_ON;
+        return BROKER_PUBLISH_CONTINUE;
     // This producer is not deduplicated. Reading sequence ids may mean to decompress a batch.
-    if (self->state == BROKER_DEDUP_ON && !sender) return BROKER_TURN_GOES_ON;
+    if (self->state == BROKER_DEDUP_ON && !sender) return BROKER_PUBLISH_CONTINUE;
     struct broker_sequence_ids ids;
-    if (broker_sequence_ids_of(entry, &ids)) return BROKER_TURN_GOES_ON;
+    if (broker_sequence_ids_of(entry, &ids)) return BROKER_PUBLISH_CONTINUE;
     // A client that passes on a dead letter as it is has not made its mark.
     if (ids.is_moved && !rt_bytes_equal(ids.producer, publish->producer->name))
         ids.is_counted = false;
     *note = note_of(&ids);
-    if (!sender || self->state != BROKER_DEDUP_ON) return BROKER_TURN_GOES_ON;
+    if (!sender || self->state != BROKER_DEDUP_ON) return BROKER_PUBLISH_CONTINUE;
     if (publish->producer->is_replicator && !ids.is_replicated)
         return old_replicator_publish(self, publish, &ids, note);
-    if (!sends(sender, publish, &ids)) return BROKER_TURN_DUPLICATE;
+    if (!sends(sender, publish, &ids)) return BROKER_PUBLISH_DUPLICATE;
     note->sender = sender;
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 // Another part has decided against the entry, or the log had no room for it. The entries in front
@@ -563,7 +566,7 @@ static bool loss_check(const struct broker_dedup *self, struct broker_dedup_prod
     return is_mended;
 }
 
-static void dedup_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_dedup *self = dedup_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     struct broker_dedup_producer *sender = note->sender;
@@ -592,17 +595,17 @@ const struct broker_part_kind broker_part_dedup = {
     .cursor = cursor_name,
     .producer_bytes = sizeof(struct producer_note),
     .publish_bytes = sizeof(struct publish_note),
-    .load = dedup_load,
-    .configure = dedup_configure,
-    .arrives = dedup_arrives,
-    .close = dedup_close,
-    .end = dedup_end,
-    .look_after = dedup_look_after,
-    .trims = dedup_trims,
-    .saves = dedup_saves,
-    .admits = dedup_admits,
-    .joined = dedup_joined,
-    .left = dedup_left,
-    .publish = dedup_publish,
-    .stored = dedup_stored,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .before_producer_add = before_producer_add,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .limit_trim = limit_trim,
+    .save_before_truncate = save_before_truncate,
+    .is_producer_ready = is_producer_ready,
+    .on_producer_added = on_producer_added,
+    .on_producer_removed = on_producer_removed,
+    .check_publish = check_publish,
+    .on_append_done = on_append_done,
 };

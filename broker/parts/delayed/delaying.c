@@ -116,7 +116,7 @@ static struct broker_delaying *delaying_get(struct broker_topic *topic) {
 }
 
 // Loads the runs that the former owner of the topic stored.
-static void delayed_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     if (delaying_of(topic)) return;
     for (size_t i = 0; i < info->property_count; i++) {
@@ -138,14 +138,14 @@ void broker_delaying_again(struct broker_delaying *self) {
     }
 }
 
-static void delayed_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_delaying *self = rt_container_of(part, struct broker_delaying, part);
     self->is_closing = true;
     rt_timer_cancel(&self->timer);
     broker_delay_store_close(self, deletes);
 }
 
-static void delayed_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_delaying *self = rt_container_of(part, struct broker_delaying, part);
     assert(rt_list_is_empty(&self->files));
     broker_delays_fini(&self->index);
@@ -180,30 +180,30 @@ uint64_t broker_delaying_pop(struct broker_delaying *self, uint64_t tick_ms) {
 // SUBSCRIPTIONS
 
 // Nothing is delivered while the stored runs are being loaded.
-static bool delayed_waits(const struct broker_part *part,
-                          const struct broker_subscription *subscription) {
+static bool is_dispatch_paused(const struct broker_part *part,
+                               const struct broker_subscription *subscription) {
     return broker_subscription_is_shared(subscription) &&
            rt_container_of(part, const struct broker_delaying, part)->is_loading;
 }
 
 // Adds the entry to the index if it is not due yet. broker_subscription_due is called later.
-static enum broker_sight delayed_sees(struct broker_subscription *subscription,
-                                      const struct managed_entry *entry,
-                                      const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     struct broker_topic *topic = subscription->topic;
-    if (facts->deliver_at_ms <= 0 || !topic->settings.delays) return BROKER_SIGHT_SENT;
+    if (facts->deliver_at_ms <= 0 || !topic->settings.delays) return BROKER_DISPATCH_SEND;
     // An entry in `again` may be new, if a feature has chosen it (`ranks` in part.h).
     if (subscription->reads == BROKER_READS_WAITING || !broker_subscription_is_shared(subscription))
-        return BROKER_SIGHT_SENT;
+        return BROKER_DISPATCH_SEND;
     uint64_t at_ms = (uint64_t)facts->deliver_at_ms + 1;  // clients cut off fractions
-    if (at_ms <= now_ms_of(topic)) return BROKER_SIGHT_SENT;
+    if (at_ms <= now_ms_of(topic)) return BROKER_DISPATCH_SEND;
     broker_delaying_add(delaying_get(topic), entry->ordinal, at_ms);
-    return BROKER_SIGHT_LATER;
+    return BROKER_DISPATCH_DEFER;
 }
 
 // If the subscription has delivered all due entries, it gets more of them.
-static uint64_t delayed_next(struct broker_part *part,
-                             const struct broker_subscription *subscription, uint64_t from) {
+static uint64_t next_deliverable(struct broker_part *part,
+                                 const struct broker_subscription *subscription, uint64_t from) {
     struct broker_delaying *self = rt_container_of(part, struct broker_delaying, part);
     if (self->is_held && has_none_left(subscription)) {
         self->is_held = false;
@@ -212,9 +212,9 @@ static uint64_t delayed_next(struct broker_part *part,
     return broker_ordinal_set_next_free(&self->index.later, from);
 }
 
-static bool delayed_explains(const struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     const struct broker_delaying *self = rt_container_of(part, const struct broker_delaying, part);
     if (!broker_subscription_is_shared(subscription) || !self->index.later.count) return false;
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_DELAYED,
@@ -237,11 +237,11 @@ size_t broker_delaying_bytes(const struct broker_topic *topic) {
 
 const struct broker_part_kind broker_part_delayed = {
     .name = "delayed",
-    .configure = delayed_configure,
-    .close = delayed_close,
-    .end = delayed_end,
-    .sees = delayed_sees,
-    .waits = delayed_waits,
-    .next = delayed_next,
-    .explains = delayed_explains,
+    .on_settings_change = on_settings_change,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .filter_entry = filter_entry,
+    .is_dispatch_paused = is_dispatch_paused,
+    .next_deliverable = next_deliverable,
+    .get_blocked_reason = get_blocked_reason,
 };

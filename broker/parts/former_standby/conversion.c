@@ -62,7 +62,7 @@ void former_standby_set(struct broker_topics *topics, const struct former_standb
     broker_common_add(topics, &self->common, &broker_part_former_standby);
 }
 
-static void spaces_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     rt_free(rt_container_of(common, struct loop_spaces, common));
 }
 
@@ -285,7 +285,7 @@ static bool topic_convert(struct broker_topic *topic) {
 
 // Unsent messages exist nowhere else, and wait for an operator. Only the topic's own policies limit
 // them.
-static void unsent_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_settings *settings = &topic->settings;
     if (!space_of(topic) || !holds_unsent(topic)) return;
     settings->ttl_s = settings->subscription_expiry_min = 0;
@@ -327,8 +327,8 @@ static void cursor_convert(struct broker_subscription *subscription) {
 
 const struct broker_part_kind broker_part_former_standby = {
     .name = "former_standby",
-    .stop = spaces_stop,
-    .converts = topic_convert,
-    .configure = unsent_configure,
-    .opened = cursor_convert,
+    .on_loop_stop = on_loop_stop,
+    .migrate_stored_data = topic_convert,
+    .on_settings_change = on_settings_change,
+    .on_subscription_open = cursor_convert,
 };

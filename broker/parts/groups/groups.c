@@ -244,7 +244,7 @@ static json_t *name_read(struct rt_bytes record, const char *member) {
     return NULL;
 }
 
-static void groups_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     const struct broker_part *part = broker_part_of(topic, &broker_part_groups);
     const struct broker_name *name = &topic->name;
     struct rt_bytes space = broker_name_namespace(name);
@@ -259,7 +259,7 @@ static void groups_configure(struct broker_topic *topic) {
     json_decref(group);
 }
 
-static void groups_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     leave(member_of(part));
     rt_free(member_of(part));
 }
@@ -285,13 +285,14 @@ uint64_t broker_group_publish_wait(const struct broker_topic *topic) {
     return part && member_of(part)->group ? publish_wait(member_of(part)->group) : 0;
 }
 
-static enum broker_turn groups_publish(struct broker_part *part, struct broker_publish *publish,
-                                       struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct group *group = member_of(part)->group;
     (void)entry;
     const struct broker_pieces *pieces = publish->pieces;
     // A split batch is charged once, as the producer has sent it.
-    if (!group || (pieces && publish != pieces->publishes)) return BROKER_TURN_GOES_ON;
+    if (!group || (pieces && publish != pieces->publishes)) return BROKER_PUBLISH_CONTINUE;
     const struct broker_stored *sent = pieces ? &pieces->whole->stored : &publish->stored;
     charge(group, BROKER_FLOW_PUBLISH, sent->messages, sent->bytes);
     uint64_t wait_ns = publish_wait(group);
@@ -299,7 +300,7 @@ static enum broker_turn groups_publish(struct broker_part *part, struct broker_p
         part->topic->throttled++;
         publish->producer->events->throttled(publish->producer, wait_ns);
     }
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 // Slows down all producers of the topic, since it is not known which one sent the entry.
@@ -326,22 +327,22 @@ static void delivered_charge(struct member *member) {
     member->seen = (struct broker_group_usage){out->messages.count, out->bytes.count};
 }
 
-static enum broker_sight groups_see(struct broker_subscription *subscription,
-                                    const struct managed_entry *entry,
-                                    const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision groups_see(struct broker_subscription *subscription,
+                                                const struct managed_entry *entry,
+                                                const struct broker_entry_facts *facts) {
     struct broker_part *part = broker_part_of(subscription->topic, &broker_part_groups);
     struct member *member = part ? member_of(part) : NULL;
     (void)entry;
     (void)facts;
     // Replicators have a rate of their own.
     if (!member || !member->group || broker_replication_cluster(subscription))
-        return BROKER_SIGHT_SENT;
+        return BROKER_DISPATCH_SEND;
     delivered_charge(member);
     uint64_t wait_ns = wait_of(member->group, BROKER_FLOW_DISPATCH);
-    if (!wait_ns) return BROKER_SIGHT_SENT;
+    if (!wait_ns) return BROKER_DISPATCH_SEND;
     member->is_waiting = true;
     if (!rt_timer_is_armed(&member->group->turn)) rt_timer_after(&member->group->turn, wait_ns);
-    return BROKER_SIGHT_WAITS;
+    return BROKER_DISPATCH_WAIT;
 }
 
 static bool groups_explain(const struct broker_part *part,
@@ -358,11 +359,11 @@ static bool groups_explain(const struct broker_part *part,
 
 // LOOPS
 
-static void groups_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     broker_common_add(topics, &RT_NEW(struct groups)->common, &broker_part_groups);
 }
 
-static void groups_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct groups *self = rt_container_of(common, struct groups, common);
     self->is_closing = true;  // topics leave their groups when they close
     if (!self->items) rt_free(self);
@@ -370,12 +371,12 @@ static void groups_stop(struct broker_common *common) {
 
 const struct broker_part_kind broker_part_groups = {
     .name = "resource_groups",
-    .start = groups_start,
-    .stop = groups_stop,
-    .configure = groups_configure,
-    .end = groups_end,
-    .publish = groups_publish,
-    .passes = groups_pass,
-    .sees = groups_see,
-    .explains = groups_explain,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = on_loop_stop,
+    .on_settings_change = on_settings_change,
+    .destroy = destroy,
+    .check_publish = check_publish,
+    .on_nonpersistent_entry = groups_pass,
+    .filter_entry = groups_see,
+    .get_blocked_reason = groups_explain,
 };

@@ -37,7 +37,7 @@ static void holds_free(struct broker_part *part, struct broker_subscription *sub
     rt_free(rt_container_of(note, struct broker_hold, note));
 }
 
-static void holds_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct holds, part));
 }
 
@@ -81,26 +81,27 @@ static bool is_encrypted(const struct broker_entry_facts *facts) {
     return false;
 }
 
-static enum broker_sight holds_see(struct broker_subscription *subscription,
-                                   const struct managed_entry *entry,
-                                   const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision holds_see(struct broker_subscription *subscription,
+                                               const struct managed_entry *entry,
+                                               const struct broker_entry_facts *facts) {
     (void)entry;
-    if (!subscription->seeing_parts) return BROKER_SIGHT_SENT;  // a fetch
+    if (!subscription->seeing_parts) return BROKER_DISPATCH_SEND;  // a fetch
     const char *pattern = pattern_of(subscription->name);
     if (!pattern) {
         subscription_ignore(subscription);
-        return BROKER_SIGHT_SENT;
+        return BROKER_DISPATCH_SEND;
     }
     if (!broker_label_is_own(facts->producer))
-        return is_encrypted(facts) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
-    if (facts->is_batch || facts->is_base64 || !facts->partition_key.size) return BROKER_SIGHT_SENT;
+        return is_encrypted(facts) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
+    if (facts->is_batch || facts->is_base64 || !facts->partition_key.size)
+        return BROKER_DISPATCH_SEND;
     bool matches = proto_mqtt_filter_matches(rt_bytes_of(pattern), facts->partition_key);
-    return matches ? BROKER_SIGHT_SENT : BROKER_SIGHT_SKIPPED;
+    return matches ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
 }
 
 const struct broker_part_kind broker_part_holds = {
     .name = "holds",
-    .sees = holds_see,
-    .frees = holds_free,
-    .end = holds_end,
+    .filter_entry = holds_see,
+    .before_subscription_free = holds_free,
+    .destroy = destroy,
 };

@@ -128,7 +128,7 @@ static bool is_snapshot_useful(const struct idempotence *self) {
            self->kept < broker_topic_last_discarded(self->part.topic);
 }
 
-static bool idempotence_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct idempotence *self = idempotence_of(part);
     if (self->state == STATE_OFF) return true;
     bool is_behind = self->kept < broker_ledger_list_last(spans_of(self));
@@ -140,8 +140,8 @@ static bool idempotence_trims(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-static bool idempotence_saves(struct broker_part *part, struct managed_op *op,
-                              managed_op_done_fn *done) {
+static bool save_before_truncate(struct broker_part *part, struct managed_op *op,
+                                 managed_op_done_fn *done) {
     struct idempotence *self = idempotence_of(part);
     if (!self->cursor) return false;
     if (self->state == STATE_REPLAYING) {  // the rest of the replay is about to be removed
@@ -181,7 +181,7 @@ static bool table_admits(struct idempotence *self, int64_t producer_id) {
     return rt_charge_try_set(&self->charge, budget_of(self), self->charge.bytes + PRODUCER_BYTES);
 }
 
-static void idempotence_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct idempotence *self = idempotence_of(part);
     if (self->state != STATE_ON) return;
     broker_idempotents_expire(&self->table, now_ms(self));
@@ -195,7 +195,7 @@ static void on_closed(struct rt_task *task) {
 }
 
 // Batches that are stored from now on are replayed by the next owner.
-static void idempotence_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct idempotence *self = idempotence_of(part);
     rt_timer_cancel(&self->timer);
     if (!self->cursor) return;
@@ -211,7 +211,7 @@ static void idempotence_close(struct broker_part *part, bool deletes) {
     self->state = STATE_OFF;
 }
 
-static void idempotence_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct idempotence *self = idempotence_of(part);
     assert(self->state == STATE_OFF && !self->pending);
     broker_idempotents_clear(&self->table);
@@ -334,8 +334,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     } else {
         self->cursor = open->cursor;
         snapshot_load(self);
-        if (topic->state == BROKER_TOPIC_CLOSING)
-            idempotence_close(&self->part, topic->is_deleting);
+        if (topic->state == BROKER_TOPIC_CLOSING) on_topic_close(&self->part, topic->is_deleting);
         if (topic->state == BROKER_TOPIC_READY) replay_continue(self);
     }
     rt_free(opening);
@@ -371,12 +370,12 @@ static struct idempotence *idempotence_add(struct broker_topic *topic) {
     return self;
 }
 
-static void idempotence_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     if (has_cursor) cursor_open(idempotence_add(topic));
 }
 
 // The replay begins when the topic is ready, so that loading does not wait for it.
-static void idempotence_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_idempotence);
     struct idempotence *self = part ? idempotence_of(part) : NULL;
     if (self && self->cursor && self->state == STATE_OPENING) replay_continue(self);
@@ -384,33 +383,34 @@ static void idempotence_configure(struct broker_topic *topic) {
 
 // PRODUCERS AND THEIR BATCHES
 
-static void idempotence_arrives(struct broker_topic *topic,
+static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (producer->needs_offsets && !broker_part_of(topic, &broker_part_idempotence))
         (void)idempotence_add(topic);
 }
 
 // Each receipt names an offset. A shadow topic refuses the batches anyway.
-static bool idempotence_admits(struct broker_part *part, const struct broker_producer *producer) {
+static bool is_producer_ready(struct broker_part *part, const struct broker_producer *producer) {
     return !producer->needs_offsets || managed_ledger_is_shadow(part->topic->log) ||
            broker_offsets_require(part->topic);
 }
 
-static enum broker_turn refuse(struct broker_publish *publish, enum broker_reason reason,
-                               const char *why) {
+static enum broker_publish_decision refuse(struct broker_publish *publish,
+                                           enum broker_reason reason, const char *why) {
     publish->refusal = (struct broker_refusal){reason, why};
-    return BROKER_TURN_REFUSED;
+    return BROKER_PUBLISH_REJECT;
 }
 
-static enum broker_turn idempotence_publish(struct broker_part *part,
-                                            struct broker_publish *publish, struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct idempotence *self = idempotence_of(part);
     (void)entry;
-    if (!publish->sequenced) return BROKER_TURN_GOES_ON;
+    if (!publish->sequenced) return BROKER_PUBLISH_CONTINUE;
     if (self->has_failed)
         return refuse(publish, BROKER_REASON_STORAGE, "The producers of the topic cannot be read");
     if (self->state == STATE_OFF) cursor_open(self);
-    if (self->state != STATE_ON) return BROKER_TURN_WAITS;
+    if (self->state != STATE_ON) return BROKER_PUBLISH_WAIT;
     if (!table_admits(self, publish->sequenced->producer_id))
         return refuse(publish, BROKER_REASON_TOO_MANY_REQUESTS,
                       "The tenant has no memory for a further idempotent producer");
@@ -418,9 +418,9 @@ static enum broker_turn idempotence_publish(struct broker_part *part,
     broker_idempotents_judge(&self->table, publish->sequenced);
     table_recharge(self);
     switch (publish->sequenced->verdict) {
-    case BROKER_SEQUENCE_NEXT: self->pending++; return BROKER_TURN_GOES_ON;
-    case BROKER_SEQUENCE_DUPLICATE: return BROKER_TURN_DUPLICATE;
-    case BROKER_SEQUENCE_UNDECIDED: self->has_undecided = true; return BROKER_TURN_WAITS;
+    case BROKER_SEQUENCE_NEXT: self->pending++; return BROKER_PUBLISH_CONTINUE;
+    case BROKER_SEQUENCE_DUPLICATE: return BROKER_PUBLISH_DUPLICATE;
+    case BROKER_SEQUENCE_UNDECIDED: self->has_undecided = true; return BROKER_PUBLISH_WAIT;
     case BROKER_SEQUENCE_TOO_EARLY:
         return refuse(publish, BROKER_REASON_STORAGE, "The batch before this one was not stored");
     case BROKER_SEQUENCE_OLD_EPOCH:
@@ -432,7 +432,7 @@ static enum broker_turn idempotence_publish(struct broker_part *part,
 
 // Runs right before the append. The demand that was made when the batch came may have ended while
 // it waited here, and nothing adds replicas to a stored batch before its retry is acknowledged.
-static void idempotence_labels(struct broker_part *part, struct broker_publish *publish,
+static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
                                struct rt_writer *fields) {
     (void)fields;
     if (publish->sequenced && publish->sequenced->acks_min > 1)
@@ -452,8 +452,7 @@ static void batch_settle(struct idempotence *self, const struct broker_publish *
         rt_timer_after(&self->timer, 0);
 }
 
-static void idempotence_stored(struct broker_part *part, struct broker_publish *publish,
-                               rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct idempotence *self = idempotence_of(part);
     if (publish->sequenced) batch_settle(self, publish, err);
     if (err || self->state != STATE_ON) return;
@@ -476,16 +475,16 @@ bool broker_topic_idempotents(const struct broker_topic *topic,
 const struct broker_part_kind broker_part_idempotence = {
     .name = "idempotence",
     .cursor = cursor_name,
-    .load = idempotence_load,
-    .configure = idempotence_configure,
-    .arrives = idempotence_arrives,
-    .close = idempotence_close,
-    .end = idempotence_end,
-    .look_after = idempotence_look_after,
-    .trims = idempotence_trims,
-    .saves = idempotence_saves,
-    .admits = idempotence_admits,
-    .publish = idempotence_publish,
-    .labels = idempotence_labels,
-    .stored = idempotence_stored,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .before_producer_add = before_producer_add,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .limit_trim = limit_trim,
+    .save_before_truncate = save_before_truncate,
+    .is_producer_ready = is_producer_ready,
+    .check_publish = check_publish,
+    .add_entry_metadata = add_entry_metadata,
+    .on_append_done = on_append_done,
 };

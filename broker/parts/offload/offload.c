@@ -238,7 +238,7 @@ static bool has_two_copies(const struct broker_topic *topic) {
 static bool snapshot_ask(struct broker_topic *topic, const struct broker_part_kind *kind,
                          uint64_t *known) {
     struct broker_part *part = broker_part_of(topic, kind);
-    return !part || kind->trims(part, known);
+    return !part || kind->limit_trim(part, known);
 }
 
 // The next owner of the topic replays what the stored snapshots of the producers lack, and these
@@ -265,13 +265,13 @@ static void release_check(struct broker_offload *self) {
     self->release = RT_NEW(struct topic_release);
     self->release->self = self;
     broker_topic_hold(topic);
-    if (!dedup || !dedup->kind->saves(dedup, &self->release->save, release_begin))
+    if (!dedup || !dedup->kind->save_before_truncate(dedup, &self->release->save, release_begin))
         release_begin(&self->release->save, RT_OK);
 }
 
 static void settings_renew(struct broker_offload *self);
 
-static void offload_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct broker_offload *self = offload_of(part);
     struct broker_topic *topic = part->topic;
     // Nothing tells a shadow topic that the policies of its source have changed.
@@ -302,7 +302,7 @@ static void topic_relieve(struct broker_topic *topic) {
     release_check(self);
 }
 
-static void offload_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     broker_pressure_start(topics, topic_relieve);
 }
 
@@ -472,7 +472,7 @@ static struct broker_offload *offload_need(struct broker_topic *topic) {
 
 // Loading waits for the settings if the topic has offloaded ledgers, because these may be read
 // next.
-static void offload_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     bool is_needed =
         managed_ledger_is_shadow(topic->log) || managed_ledger_directory(topic->log)->count;
@@ -489,7 +489,7 @@ static bool has_closed_ledger(const struct broker_topic *topic) {
     return info->ledger_count > 1 || (info->ledger_count && info->ledgers[0].closed_ms);
 }
 
-static void offload_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     bool is_needed = topic->name.is_persistent && has_closed_ledger(topic);
     struct broker_offload *self = is_needed ? offload_need(topic) : broker_offload_of(topic);
     if (topic->name.is_persistent) pressure_watch(topic);
@@ -498,7 +498,7 @@ static void offload_configure(struct broker_topic *topic) {
     if (self) settings_renew(self);
 }
 
-static void offload_rolled(struct broker_topic *topic) {
+static void on_ledger_rollover(struct broker_topic *topic) {
     struct broker_offload *self = offload_need(topic);
     self->checks_again = true;
     if (self->settings)
@@ -507,7 +507,7 @@ static void offload_rolled(struct broker_topic *topic) {
         settings_read(self);
 }
 
-static void offload_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_offload *self = offload_of(part);
     (void)deletes;
     if (self->run) offload_run_cancel(&self->run->run);
@@ -515,7 +515,7 @@ static void offload_close(struct broker_part *part, bool deletes) {
     managed_ledger_leave_tiered(part->topic->log);
 }
 
-static void offload_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_offload *self = offload_of(part);
     if (self->source_reading) self->source_reading->self = NULL;
     json_decref(self->source_policies);
@@ -526,12 +526,12 @@ static void offload_end(struct broker_part *part) {
 
 const struct broker_part_kind broker_part_offload = {
     .name = "offload",
-    .start = offload_start,
-    .stop = broker_pressure_stop,
-    .load = offload_load,
-    .configure = offload_configure,
-    .rolled = offload_rolled,
-    .close = offload_close,
-    .end = offload_end,
-    .look_after = offload_look_after,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = broker_pressure_stop,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .on_ledger_rollover = on_ledger_rollover,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
 };

@@ -71,7 +71,7 @@ static bool is_recovering(struct broker_topic *topic) {
             .topic = topic,
             .next = UINT64_MAX,
             .place = broker_offsets_are_compacted(topic) ? &place : NULL};
-        if (part->kind->waits(part, &reader)) return true;
+        if (part->kind->is_dispatch_paused(part, &reader)) return true;
     }
     return false;
 }

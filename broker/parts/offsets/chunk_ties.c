@@ -222,11 +222,11 @@ static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint6
 // PUBLISHING
 
 // With this reason clients fail the message, and do not send the chunk again.
-static enum broker_turn refuse(struct broker_publish *publish, const char *why) {
+static enum broker_publish_decision refuse(struct broker_publish *publish, const char *why) {
     if (rt_log_allows(&publish->topic->topics->size_log_limit, "broker"))
         rt_log_warn("broker", "a chunk is refused topic=%s why=%s", publish->topic->full, why);
     publish->refusal = (struct broker_refusal){BROKER_REASON_TOO_LARGE, why};
-    return BROKER_TURN_REFUSED;
+    return BROKER_PUBLISH_REJECT;
 }
 
 static bool is_given_up(const struct broker_topic *topic, uint64_t ordinal) {
@@ -240,18 +240,20 @@ static bool is_given_up(const struct broker_topic *topic, uint64_t ordinal) {
 // Gives a chunk the open tie that it lacks, since it comes late, again, or to a new owner. Leaves
 // `*tie` NULL if its first chunk is trimmed, may be hidden by the log start (cut_chunks.h), or was
 // given up by a subscription.
-static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_publish *publish,
-                                    uint32_t key, struct tie **tie) {
+static enum broker_publish_decision tie_recover(struct broker_offsets *self,
+                                                struct broker_publish *publish, uint32_t key,
+                                                struct tie **tie) {
     struct broker_chunk_ties *ties = ties_get(self);
     struct chunk_check_first first;
     if (!ties->check) ties->check = chunk_check_new(publish->topic);
-    if (!chunk_check_find_first(ties->check, publish, &first)) return BROKER_TURN_WAITS;
+    if (!chunk_check_find_first(ties->check, publish, &first)) return BROKER_PUBLISH_WAIT;
     if (first.ordinal <= broker_ledger_list_first(broker_offsets_spans(self)))
-        return BROKER_TURN_GOES_ON;
+        return BROKER_PUBLISH_CONTINUE;
     if (self->deleted_below && first.offset < self->deleted_below &&
         !is_awaited(self, key, first.ordinal, true))
-        return BROKER_TURN_GOES_ON;
-    if (!first.has_end && is_given_up(publish->topic, first.ordinal)) return BROKER_TURN_GOES_ON;
+        return BROKER_PUBLISH_CONTINUE;
+    if (!first.has_end && is_given_up(publish->topic, first.ordinal))
+        return BROKER_PUBLISH_CONTINUE;
     if (publish->topic->trimming && !broker_chunk_ties_await(self, key, first.ordinal))
         return chunk_check_postpone(ties->check);
     for (struct broker_subscription *at = publish->topic->subscriptions; at; at = at->hh.next)
@@ -260,28 +262,28 @@ static enum broker_turn tie_recover(struct broker_offsets *self, struct broker_p
                                       .last = last_of(self),
                                       .first = first.ordinal,
                                       .key = key});
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
-enum broker_turn broker_chunk_ties_publish(struct broker_offsets *self,
-                                           struct broker_publish *publish,
-                                           struct broker_tied_chunk pending) {
+enum broker_publish_decision broker_chunk_ties_publish(struct broker_offsets *self,
+                                                       struct broker_publish *publish,
+                                                       struct broker_tied_chunk pending) {
     const struct broker_tied_chunk chunk = broker_tied_chunk_of_publish(publish);
     struct broker_chunk read;
     struct managed_stats log;
     // Replicators and movers would repeat a refused chunk for ever.
-    if (!self->is_known || !chunk.key || chunk.is_copy) return BROKER_TURN_GOES_ON;
+    if (!self->is_known || !chunk.key || chunk.is_copy) return BROKER_PUBLISH_CONTINUE;
     if (broker_chunk_read(publish->facts, &read) && read.message_bytes > CLIENT_BODY_MAX &&
         broker_topic_log_configs(publish->topic).compacts)
         return refuse(publish,
                       "A message of a compacted topic may have 256 MiB; publish smaller ones");
     if (chunk.is_first && self->ties && self->ties->check)
         chunk_check_begin_anew(self->ties->check, publish);
-    if (chunk.is_first || pending.is_first) return BROKER_TURN_GOES_ON;
+    if (chunk.is_first || pending.is_first) return BROKER_PUBLISH_CONTINUE;
     struct tie *tie = open_find(self, chunk.key, last_of(self) + 1);
-    if (!tie && pending.key) return BROKER_TURN_GOES_ON;
-    if (!tie && tie_recover(self, publish, chunk.key, &tie) == BROKER_TURN_WAITS)
-        return BROKER_TURN_WAITS;
+    if (!tie && pending.key) return BROKER_PUBLISH_CONTINUE;
+    if (!tie && tie_recover(self, publish, chunk.key, &tie) == BROKER_PUBLISH_WAIT)
+        return BROKER_PUBLISH_WAIT;
     if (!tie)
         return refuse(publish,
                       "The earlier chunks of this message are no longer kept; publish it again");
@@ -291,7 +293,7 @@ enum broker_turn broker_chunk_ties_publish(struct broker_offsets *self,
         return refuse(publish,
                       "The chunks of a message must lie within 100000 entries; publish it again");
     tie->until_ms = now_of(self) + patience_of(tie->has_copies);
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chunk chunk,

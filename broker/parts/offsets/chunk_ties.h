@@ -37,9 +37,9 @@ struct broker_tied_chunk broker_tied_chunk_of_publish(const struct broker_publis
 // Refuses a chunk whose receipt would confirm a message that readers by offset may never get. It
 // may wait for a search of the log. `pending`: the earlier chunks of its message that are being
 // stored; its key is 0 if there are none.
-enum broker_turn broker_chunk_ties_publish(struct broker_offsets *self,
-                                           struct broker_publish *publish,
-                                           struct broker_tied_chunk pending);
+enum broker_publish_decision broker_chunk_ties_publish(struct broker_offsets *self,
+                                                       struct broker_publish *publish,
+                                                       struct broker_tied_chunk pending);
 // Notes a stored entry, before the segments include it.
 void broker_chunk_ties_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
                             uint64_t ordinal);

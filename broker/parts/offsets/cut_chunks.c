@@ -233,28 +233,28 @@ static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut c
     return self;
 }
 
-// Returns BROKER_SIGHT_WAITS if the scan has to read on.
-static enum broker_sight scan_judge(const struct scan *self, struct broker_log_cut cut,
-                                    const struct broker_entry_facts *facts,
-                                    const struct broker_chunk *chunk,
-                                    struct proto_ml_position position) {
+// Returns BROKER_DISPATCH_WAIT if the scan has to read on.
+static enum broker_dispatch_decision scan_judge(const struct scan *self, struct broker_log_cut cut,
+                                                const struct broker_entry_facts *facts,
+                                                const struct broker_chunk *chunk,
+                                                struct proto_ml_position position) {
     const struct broker_offsets *offsets = broker_offsets_of(self->topic);
     const struct broker_ledger_list *spans = broker_offsets_spans(offsets);
     const struct incomplete *known = incomplete_find(self, &chunk->key);
     if (broker_position_compare(position, self->noted) <= 0 &&
         (!known || broker_position_compare(position, known->first) < 0))
-        return BROKER_SIGHT_SKIPPED;
+        return BROKER_DISPATCH_SKIP;
     if (broker_position_compare(position, self->noted) <= 0 && known->has_end)
-        return is_behind(known->end, cut) ? BROKER_SIGHT_SENT : BROKER_SIGHT_SKIPPED;
+        return is_behind(known->end, cut) ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
     // The log may have lost a chunk of the compacted ledger, and still have its tie.
     const uint64_t upto = broker_ordinal_upto(spans, position);
     const uint64_t first = broker_ledger_list_first(spans) + 1;
     const uint64_t ordinal = upto > first ? upto : first;
     if (compacted_next(self) || last_passed(self) < broker_chunk_ties_end(offsets, ordinal))
-        return BROKER_SIGHT_WAITS;
+        return BROKER_DISPATCH_WAIT;
     return broker_chunk_ties_await(offsets, broker_tied_chunk_of(facts).key, ordinal)
-               ? BROKER_SIGHT_SENT
-               : BROKER_SIGHT_SKIPPED;
+               ? BROKER_DISPATCH_SEND
+               : BROKER_DISPATCH_SKIP;
 }
 
 // A scan reads where its reader does: the log may have lost a chunk that the compacted ledger has.
@@ -265,19 +265,19 @@ static bool reads_compacted(const struct broker_subscription *subscription,
            managed_ledger_has_dropped(subscription->topic->log, entry->ordinal);
 }
 
-enum broker_sight broker_cut_chunks_sight(const struct broker_subscription *subscription,
-                                          struct broker_log_cut cut,
-                                          const struct managed_entry *entry,
-                                          const struct broker_entry_facts *facts) {
+enum broker_dispatch_decision broker_cut_chunks_sight(
+    const struct broker_subscription *subscription, struct broker_log_cut cut,
+    const struct managed_entry *entry, const struct broker_entry_facts *facts) {
     struct broker_topic *topic = subscription->topic;
     struct broker_chunk chunk;
     if (!broker_chunk_read(facts, &chunk) || chunk.index + 1 == chunk.key.count)
-        return BROKER_SIGHT_SKIPPED;
-    if (topic->state != BROKER_TOPIC_READY) return BROKER_SIGHT_WAITS;
+        return BROKER_DISPATCH_SKIP;
+    if (topic->state != BROKER_TOPIC_READY) return BROKER_DISPATCH_WAIT;
     struct scan *self = scan_get(topic, cut, entry->position, reads_compacted(subscription, entry));
-    if (!self) return BROKER_SIGHT_WAITS;
-    const enum broker_sight sight = scan_judge(self, cut, facts, &chunk, entry->position);
-    self->has_answered = sight != BROKER_SIGHT_WAITS;
+    if (!self) return BROKER_DISPATCH_WAIT;
+    const enum broker_dispatch_decision sight =
+        scan_judge(self, cut, facts, &chunk, entry->position);
+    self->has_answered = sight != BROKER_DISPATCH_WAIT;
     if (self->state == SCAN_IDLE && self->has_answered) scan_rest(self, SCAN_IDLE);
     if (self->state == SCAN_IDLE && !self->has_answered) scan_read(self);
     return sight;

@@ -16,12 +16,11 @@ struct broker_log_cut {
     uint64_t ordinal;  // entries without a stamp are deleted up to this one
 };
 
-// For an entry below the log start. BROKER_SIGHT_SENT: it is a chunk of a message that ends, or may
-// end, behind it. BROKER_SIGHT_WAITS: that is not known yet, and the topic will be woken.
-enum broker_sight broker_cut_chunks_sight(const struct broker_subscription *subscription,
-                                          struct broker_log_cut cut,
-                                          const struct managed_entry *entry,
-                                          const struct broker_entry_facts *facts);
+// For an entry below the log start. BROKER_DISPATCH_SEND: it is a chunk of a message that ends, or
+// may end, behind it. BROKER_DISPATCH_WAIT: that is not known yet, and the topic will be woken.
+enum broker_dispatch_decision broker_cut_chunks_sight(
+    const struct broker_subscription *subscription, struct broker_log_cut cut,
+    const struct managed_entry *entry, const struct broker_entry_facts *facts);
 // Whether a scan is reading, and will wake the topic. If not, `*err` says why one has failed.
 bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err);
 

@@ -108,25 +108,25 @@ static struct broker_log_cut cut_of(const struct broker_subscription *subscripti
         .ordinal = self->is_known ? broker_segments_last_below(&self->segments, start) : 0};
 }
 
-enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
-                                        const struct managed_entry *entry,
-                                        const struct broker_entry_facts *facts) {
+enum broker_dispatch_decision broker_log_start_sees(struct broker_subscription *subscription,
+                                                    const struct managed_entry *entry,
+                                                    const struct broker_entry_facts *facts) {
     const int64_t start = start_for(subscription->topic, subscription);
     // The later chunks may never come, so they do not count.
     const uint32_t count =
         start ? count_below(broker_offsets_of(subscription->topic), start, entry, facts, 0) : 0;
-    if (!count) return BROKER_SIGHT_SENT;
+    if (!count) return BROKER_DISPATCH_SEND;
     if (later_chunks_count(facts))
         return broker_cut_chunks_sight(subscription, cut_of(subscription), entry, facts);
-    if (count == facts->messages) return BROKER_SIGHT_SKIPPED;
+    if (count == facts->messages) return BROKER_DISPATCH_SKIP;
     // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
     bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);
     if (!takes_parts || !subscription->consumer_count || !entry->ordinal ||
         facts->messages > BROKER_FORM_RECORDS_MAX)
-        return BROKER_SIGHT_SENT;
+        return BROKER_DISPATCH_SEND;
     batch_front_ack(subscription, entry->ordinal, count, facts->messages);
     // A compacted entry may be delivered although its ordinal counts as acknowledged.
     bool is_done = !subscription->place &&
                    broker_acks_has(broker_subscription_acks(subscription), entry->ordinal);
-    return is_done ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    return is_done ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }

@@ -326,7 +326,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     return self;
 }
 
-static void offsets_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;  // it has none
     if (managed_ledger_is_shadow(topic->log)) return;
     struct broker_offsets *self = broker_offsets_of(topic);
@@ -337,7 +337,7 @@ static void offsets_load(struct broker_topic *topic, bool has_cursor) {
     broker_topic_hold(topic);
 }
 
-static void offsets_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     if (self)
         step_soon(self);
@@ -358,7 +358,7 @@ void broker_offsets_note_offload(struct broker_topic *topic) {
     step_soon(self);
 }
 
-static void offsets_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     struct broker_offsets *self = offsets_of(part);
     if (is_shadow(self)) step_soon(self);
     rt_list_each (node, &self->queries)
@@ -366,14 +366,14 @@ static void offsets_woken(struct broker_part *part) {
                        &rt_container_of(node, struct broker_offsets_waiter, link)->step);
 }
 
-static void offsets_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;
     rt_timer_cancel(&offsets_of(part)->timer);
     rt_timer_cancel(&offsets_of(part)->patience);
-    offsets_woken(part);
+    on_dispatch_wake(part);
 }
 
-static void offsets_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_offsets *self = offsets_of(part);
     assert(!self->survey && !self->save && rt_list_is_empty(&self->queries));
     broker_segments_fini(&self->segments);
@@ -397,16 +397,17 @@ static struct broker_tied_chunk earlier_pending(const struct broker_part *part,
     return found;
 }
 
-static enum broker_turn offsets_publish(struct broker_part *part, struct broker_publish *publish,
-                                        struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     (void)entry;
-    if (offsets_of(part)->holds_publishes) return BROKER_TURN_WAITS;
+    if (offsets_of(part)->holds_publishes) return BROKER_PUBLISH_WAIT;
     if (publish->facts->messages > BROKER_ENTRY_OFFSETS_MAX) {
         publish->refusal =
             (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, "The batch has too many messages"};
-        return BROKER_TURN_REFUSED;
+        return BROKER_PUBLISH_REJECT;
     }
-    if (!publish->facts->is_chunk || is_shadow(offsets_of(part))) return BROKER_TURN_GOES_ON;
+    if (!publish->facts->is_chunk || is_shadow(offsets_of(part))) return BROKER_PUBLISH_CONTINUE;
     return broker_chunk_ties_publish(offsets_of(part), publish, earlier_pending(part, publish));
 }
 
@@ -453,7 +454,7 @@ static void entry_stored(struct broker_offsets *self, int64_t offset, struct bro
 }
 
 // An append that has failed may still be found by the next owner, so its offsets stay unused.
-static void offsets_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_offsets *self = offsets_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     if (!note->has_stamp) return;
@@ -614,19 +615,19 @@ static bool offsets_save(struct broker_part *part, struct managed_op *op,
 const struct broker_part_kind broker_part_offsets = {
     .name = "offsets",
     .publish_bytes = sizeof(struct publish_note),
-    .load = offsets_load,
-    .configure = offsets_configure,
-    .opened = broker_log_start_opened,
-    .moved = broker_offsets_bind_to_start,
-    .sees = broker_log_start_sees,
-    .sees_compacted = true,
-    .close = offsets_close,
-    .end = offsets_end,
-    .discards = offsets_discard,
-    .trims = offsets_trim,
-    .saves = offsets_save,
-    .publish = offsets_publish,
-    .labels = offsets_stamp,
-    .stored = offsets_stored,
-    .woken = offsets_woken,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .on_subscription_open = broker_log_start_opened,
+    .on_cursor_reset = broker_offsets_bind_to_start,
+    .filter_entry = broker_log_start_sees,
+    .filters_compacted = true,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .last_discardable_entry = offsets_discard,
+    .limit_trim = offsets_trim,
+    .save_before_truncate = offsets_save,
+    .check_publish = check_publish,
+    .add_entry_metadata = offsets_stamp,
+    .on_append_done = on_append_done,
+    .on_dispatch_wake = on_dispatch_wake,
 };

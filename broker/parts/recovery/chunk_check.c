@@ -125,10 +125,10 @@ static void read_begin(struct chunk_check *self, uint64_t first) {
     managed_ledger_read(self->topic->log, &self->read, on_read);
 }
 
-enum broker_turn chunk_check_postpone(struct chunk_check *self) {
+enum broker_publish_decision chunk_check_postpone(struct chunk_check *self) {
     if (!self->is_searching) rt_timer_after(&self->again, PENDING_MS * RT_NS_PER_MS);
     self->is_searching = true;
-    return BROKER_TURN_WAITS;
+    return BROKER_PUBLISH_WAIT;
 }
 
 // Returns false if the log has no entry that could be the wanted chunk.
@@ -153,19 +153,20 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
 
 // PUBLISHING
 
-enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_publish *publish) {
+enum broker_publish_decision chunk_check_publish(struct chunk_check *self,
+                                                 struct broker_publish *publish) {
     struct broker_chunk chunk;
-    if (!broker_chunk_read(publish->facts, &chunk)) return BROKER_TURN_GOES_ON;
+    if (!broker_chunk_read(publish->facts, &chunk)) return BROKER_PUBLISH_CONTINUE;
     if (!chunk.index) known_add(self, (struct message){.key = chunk.key});
     const struct message *known = known_find(self, &chunk.key);
-    if (known && !known->is_torn) return BROKER_TURN_GOES_ON;
+    if (known && !known->is_torn) return BROKER_PUBLISH_CONTINUE;
     chunk.index--;
-    if (!known && search_begin(self, chunk, publish)) return BROKER_TURN_WAITS;
+    if (!known && search_begin(self, chunk, publish)) return BROKER_PUBLISH_WAIT;
     // With this reason clients fail the message, and do not send the chunk again.
     publish->refusal = (struct broker_refusal){
         BROKER_REASON_TOO_LARGE,
         "The cluster lacks the earlier chunks of this message; publish it again"};
-    return BROKER_TURN_REFUSED;
+    return BROKER_PUBLISH_REJECT;
 }
 
 bool chunk_check_find_first(struct chunk_check *self, const struct broker_publish *publish,

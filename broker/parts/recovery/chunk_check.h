@@ -12,7 +12,8 @@ struct chunk_check;
 
 struct chunk_check *chunk_check_new(struct broker_topic *topic);
 // Decides about a client's chunk. It waits while the log is searched for the chunk before it.
-enum broker_turn chunk_check_publish(struct chunk_check *self, struct broker_publish *publish);
+enum broker_publish_decision chunk_check_publish(struct chunk_check *self,
+                                                 struct broker_publish *publish);
 
 struct chunk_check_first {
     uint64_t ordinal;  // 0: the search has not found it
@@ -25,8 +26,8 @@ bool chunk_check_find_first(struct chunk_check *self, const struct broker_publis
                             struct chunk_check_first *first);
 // A first chunk is published, so what was found for its message no longer holds.
 void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publish *publish);
-// Makes the topic offer its waiting publishes again soon. Returns BROKER_TURN_WAITS.
-enum broker_turn chunk_check_postpone(struct chunk_check *self);
+// Makes the topic offer its waiting publishes again soon. Returns BROKER_PUBLISH_WAIT.
+enum broker_publish_decision chunk_check_postpone(struct chunk_check *self);
 
 void chunk_check_free(struct chunk_check *self);
 

@@ -29,7 +29,7 @@ struct broker_recovery broker_recovery_of(const struct broker_topics *topics) {
     return rt_container_of(common, struct loop_recovery, common)->record;
 }
 
-static void recovery_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     rt_free(rt_container_of(common, struct loop_recovery, common));
 }
 
@@ -40,7 +40,8 @@ struct topic_recovery {
     struct chunk_check *chunks;  // NULL: no client has published a chunk
 };
 
-static void recovery_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     (void)producer;
     if (!broker_recovery_of(topic->topics).time_ms || !topic->name.is_persistent ||
         broker_part_of(topic, &broker_part_recovery))
@@ -55,18 +56,19 @@ static bool is_from_client(const struct broker_publish *publish) {
            !rt_bytes_starts_with(publish->producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
-static enum broker_turn recovery_publish(struct broker_part *part, struct broker_publish *publish,
-                                         struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct topic_recovery *self = rt_container_of(part, struct topic_recovery, part);
     (void)entry;
-    if (!publish->facts->is_chunk || !is_from_client(publish)) return BROKER_TURN_GOES_ON;
+    if (!publish->facts->is_chunk || !is_from_client(publish)) return BROKER_PUBLISH_CONTINUE;
     const uint64_t recovered_ms = (uint64_t)broker_recovery_of(part->topic->topics).time_ms;
-    if (publish->facts->publish_ms > recovered_ms + CLOCK_DOUBT_MS) return BROKER_TURN_GOES_ON;
+    if (publish->facts->publish_ms > recovered_ms + CLOCK_DOUBT_MS) return BROKER_PUBLISH_CONTINUE;
     if (!self->chunks) self->chunks = chunk_check_new(part->topic);
     return chunk_check_publish(self->chunks, publish);
 }
 
-static void recovery_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct topic_recovery *self = rt_container_of(part, struct topic_recovery, part);
     if (self->chunks) chunk_check_free(self->chunks);
     rt_free(self);
@@ -74,8 +76,8 @@ static void recovery_end(struct broker_part *part) {
 
 const struct broker_part_kind broker_part_recovery = {
     .name = "recovery",
-    .stop = recovery_stop,
-    .arrives = recovery_arrives,
-    .end = recovery_end,
-    .publish = recovery_publish,
+    .on_loop_stop = on_loop_stop,
+    .before_producer_add = before_producer_add,
+    .destroy = destroy,
+    .check_publish = check_publish,
 };

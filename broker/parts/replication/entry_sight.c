@@ -58,27 +58,27 @@ static bool is_addressed(const struct broker_replicator *self, const struct mana
     return false;
 }
 
-enum broker_sight replication_entry_sight(struct broker_replicator *self,
-                                          const struct managed_entry *entry,
-                                          const struct broker_entry_facts *facts,
-                                          struct rt_bytes *schema) {
+enum broker_dispatch_decision replication_entry_sight(struct broker_replicator *self,
+                                                      const struct managed_entry *entry,
+                                                      const struct broker_entry_facts *facts,
+                                                      struct rt_bytes *schema) {
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
-    enum broker_sight sight = BROKER_SIGHT_SENT;
-    if (facts->is_marker && entry->ordinal <= self->passed) return BROKER_SIGHT_SKIPPED;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
+    if (facts->is_marker && entry->ordinal <= self->passed) return BROKER_DISPATCH_SKIP;
     if (facts->is_marker && !is_foreign_marker(facts) && self->on_marker &&
         replication_entry_is_from(facts->parts.metadata, self->cluster))
         self->on_marker(self, entry, facts);
     bool is_addition = facts->marker == REPLICATION_REPORT || facts->marker == QUEUE_MARKER;
     bool is_understood = is_addition && broker_replicator_has_additions(self);
     if ((is_foreign_marker(facts) && !is_understood) || !is_addressed(self, entry, facts, schema))
-        return BROKER_SIGHT_SKIPPED;
+        return BROKER_DISPATCH_SKIP;
     if (is_expired(self, facts)) {
         if (!facts->is_marker) expiry_note(self, entry);
-        return BROKER_SIGHT_SKIPPED;
+        return BROKER_DISPATCH_SKIP;
     }
     for (; *kind && !sight; kind++) {
-        if ((*kind)->sees && (entry->ordinal || (*kind)->sees_compacted))
-            sight = (*kind)->sees(self->cursor, entry, facts);
+        if ((*kind)->filter_entry && (entry->ordinal || (*kind)->filters_compacted))
+            sight = (*kind)->filter_entry(self->cursor, entry, facts);
     }
     return sight;
 }

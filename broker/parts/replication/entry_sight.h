@@ -8,10 +8,10 @@
 
 // Transactions may hold the entry back or have aborted it. Fills the version of its
 // schema, and gives markers that came from the replicator's cluster to its on_marker.
-enum broker_sight replication_entry_sight(struct broker_replicator *self,
-                                          const struct managed_entry *entry,
-                                          const struct broker_entry_facts *facts,
-                                          struct rt_bytes *schema);
+enum broker_dispatch_decision replication_entry_sight(struct broker_replicator *self,
+                                                      const struct managed_entry *entry,
+                                                      const struct broker_entry_facts *facts,
+                                                      struct rt_bytes *schema);
 
 // Returns a reference to the entry, without deleted and compacted messages, and
 // makes `facts` those of the result. It is empty if no message is left. `keeps_form`: a Kafka

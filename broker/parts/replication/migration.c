@@ -209,7 +209,7 @@ static void retry_fire(struct rt_timer *timer) {
 
 // LIFE
 
-static void migration_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     struct migration *self = RT_NEW(struct migration);
     self->topics = topics;
     self->watch.fired = on_changed;
@@ -218,7 +218,7 @@ static void migration_start(struct broker_topics *topics) {
     broker_common_add(topics, &self->common, &broker_part_migration);
 }
 
-static void migration_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct migration *self = rt_container_of(common, struct migration, common);
     broker_topics_hold(self->topics);
     self->is_closing = true;
@@ -232,7 +232,7 @@ static void migration_stop(struct broker_common *common) {
 }
 
 // The record is read when the first topic needs it.
-static void migration_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct migration *self = migration_of(topic->topics);
     if (!self || !topic->name.is_persistent || !topic->topics->spaces.cluster) return;
     if (!self->has_begun) {
@@ -244,7 +244,7 @@ static void migration_configure(struct broker_topic *topic) {
 
 const struct broker_part_kind broker_part_migration = {
     .name = "migration",
-    .start = migration_start,
-    .stop = migration_stop,
-    .configure = migration_configure,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = on_loop_stop,
+    .on_settings_change = on_settings_change,
 };

@@ -95,7 +95,8 @@ rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes clu
 }
 
 // The name of a replicator is "pulsar.repl.FROM-->TO".
-static void copies_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     static const struct rt_bytes prefix = RT_BYTES_LITERAL(REPLICATION_CURSOR_PREFIX);
     struct copies *self = producer->is_replicator ? copies_of(topic) : NULL;
     if (!self || !queue_copies_id_of(producer) || !rt_bytes_starts_with(producer->name, prefix))
@@ -117,8 +118,9 @@ static bool is_unlisted(const struct broker_producer *producer) {
     return !cursor || !broker_replicator_of(cursor);
 }
 
-static bool copies_refuses(const struct broker_topic *topic, const struct broker_producer *producer,
-                           struct broker_refusal *refusal) {
+static bool reject_producer(const struct broker_topic *topic,
+                            const struct broker_producer *producer,
+                            struct broker_refusal *refusal) {
     if (!copies_of(topic) || !is_unlisted(producer)) return false;
     *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
                                        "This cluster does not share the queue with the sender"};
@@ -157,7 +159,7 @@ void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal) {
     replication_position_withhold(queue_of(topic), ordinal);
 }
 
-static void copies_happened(struct broker_part *part, const struct broker_event *event) {
+static void on_entry_event(struct broker_part *part, const struct broker_event *event) {
     if ((event->kind == BROKER_EVENT_CLEARED || event->kind == BROKER_EVENT_EXPIRED) &&
         event->subscription && broker_subscription_is_queue(event->subscription))
         queue_copies_note_removal(part->topic, event->last);
@@ -211,24 +213,25 @@ static void marker_write(struct broker_topic *topic, uint8_t kind, uint64_t ques
     rt_defer(topic->loop, &writing->start);
 }
 
-static enum broker_turn copies_publish(struct broker_part *part, struct broker_publish *publish,
-                                       struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct copies *self = rt_container_of(part, struct copies, part);
     const struct broker_entry_facts *facts = publish->facts;
     (void)entry;
     if (!publish->producer->is_replicator || !facts->is_marker || facts->marker != QUEUE_MARKER)
-        return BROKER_TURN_GOES_ON;
+        return BROKER_PUBLISH_CONTINUE;
     const struct rt_bytes origin = replication_entry_origin(facts->parts.metadata);
     struct rt_reader r = rt_reader_over(facts->parts.payload);
     const uint8_t kind = rt_read_u8(&r);
     const uint64_t question = rt_read_be64(&r);
-    if (rt_reader_failed(&r) || !origin.size) return BROKER_TURN_GOES_ON;
+    if (rt_reader_failed(&r) || !origin.size) return BROKER_PUBLISH_CONTINUE;
     if (kind == LATE && queue_of(part->topic))
         replication_removal_withhold(queue_of(part->topic), (int64_t)question);
-    if (!self->is_unused) return BROKER_TURN_GOES_ON;
+    if (!self->is_unused) return BROKER_PUBLISH_CONTINUE;
     if (kind == QUESTION) marker_write(part->topic, YES, question, origin);
     if (kind == YES && question == self->question) names_add(self->agreed, origin);
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 // Until the sender withholds a late removal, the time of a later one could cover it.
@@ -321,7 +324,7 @@ static struct copies *copies_add(struct broker_topic *topic) {
 }
 
 // A local queue that was shared once may still have copies.
-static void copies_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct copies *self = copies_of(topic);
     if (!self && broker_topic_is_queue(topic) &&
         (topic->settings.replicates ||
@@ -330,14 +333,14 @@ static void copies_configure(struct broker_topic *topic) {
     if (self && topic->state == BROKER_TOPIC_READY) rt_timer_after(&self->closing, 0);
 }
 
-static void copies_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct copies *self = rt_container_of(part, struct copies, part);
     (void)deletes;
     rt_timer_cancel(&self->closing);
     feed_starts_cancel(&self->starts);
 }
 
-static void copies_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct copies *self = rt_container_of(part, struct copies, part);
     feed_starts_fini(&self->starts);
     json_decref(self->senders);
@@ -348,11 +351,12 @@ static void copies_end(struct broker_part *part) {
 }
 
 const struct broker_part_kind broker_part_queue_copies = {.name = "queue copies",
-                                                          .configure = copies_configure,
-                                                          .arrives = copies_arrives,
-                                                          .refuses = copies_refuses,
-                                                          .opened = feed_start_note,
-                                                          .close = copies_close,
-                                                          .publish = copies_publish,
-                                                          .happened = copies_happened,
-                                                          .end = copies_end};
+                                                          .on_settings_change = on_settings_change,
+                                                          .before_producer_add =
+                                                              before_producer_add,
+                                                          .reject_producer = reject_producer,
+                                                          .on_subscription_open = feed_start_note,
+                                                          .on_topic_close = on_topic_close,
+                                                          .check_publish = check_publish,
+                                                          .on_entry_event = on_entry_event,
+                                                          .destroy = destroy};

@@ -49,14 +49,14 @@ static struct common *common_of(const struct broker_topics *topics) {
     return common ? rt_container_of(common, struct common, common) : NULL;
 }
 
-static void replication_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     struct common *self = RT_NEW(struct common);
     self->remotes = replication_remotes_new(topics);
     rt_list_init(&self->reloads);
     broker_common_add(topics, &self->common, &broker_part_replication);
 }
 
-static void replication_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     replication_reloads_cancel(&self->reloads);
     replication_remotes_close(self->remotes);
@@ -257,27 +257,27 @@ static void subscriptions_announce_later(struct broker_replicator *replicator) {
 }
 
 // The admin API makes a subscription a replicated one right after it has created it.
-static void replication_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     struct replication *self = replication_of(subscription->topic);
     if (self) subscriptions_later(self);
 }
 
 // After loading, positions move without a new message.
-static enum broker_sight replication_sees(struct broker_subscription *subscription,
-                                          const struct managed_entry *entry,
-                                          const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     const struct broker_topic *topic = subscription->topic;
     (void)entry;
     (void)facts;
     bool is_consumed = topic->settings.replicates && subscription->consumer_count;
     struct replication *self = is_consumed ? replication_of(topic) : NULL;
     if (self) subscriptions_later(self);
-    return BROKER_SIGHT_SENT;
+    return BROKER_DISPATCH_SEND;
 }
 
 // CURSORS
 
-static void replication_moved(struct broker_subscription *cursor) {
+static void on_cursor_reset(struct broker_subscription *cursor) {
     struct broker_replicator *replicator = broker_replicator_of(cursor);
     if (!replicator) return;
     broker_replicator_rewind(replicator);
@@ -453,7 +453,7 @@ static void replicators_update(struct broker_topic *topic) {
     json_decref(policy.clusters);
 }
 
-static void replication_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     bool has_cursors = topic->cursors != NULL;
     if (!topic->settings.replicates && !has_cursors) return;
     if (!common_of(topic->topics) || is_local(topic)) return;
@@ -462,7 +462,7 @@ static void replication_configure(struct broker_topic *topic) {
 }
 
 // Positions in this topic may be named to the replicator's cluster, once this one sends to it.
-static void replication_arrives(struct broker_topic *topic,
+static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (producer->is_replicator && topic->log) managed_ledger_date_new_ledgers(topic->log);
 }
@@ -492,7 +492,7 @@ static bool is_listed(const struct broker_topic *topic, const char *cluster) {
     return is_found;
 }
 
-static void replication_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     struct replication_policy policy;
     size_t i;
     const json_t *item;
@@ -516,7 +516,7 @@ static void replication_load(struct broker_topic *topic, bool has_cursor) {
 
 // LIFE OF THE TOPIC
 
-static void replication_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct replication *self = rt_container_of(part, struct replication, part);
     struct common *common = common_of(part->topic->topics);
     bool is_needed = false;
@@ -532,13 +532,13 @@ static void replication_close(struct broker_part *part, bool deletes) {
     if (is_needed && !deletes && common) replication_reload_later(&common->reloads, part->topic);
 }
 
-static void replication_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct replication *self = rt_container_of(part, struct replication, part);
     replicated_subscriptions_free(self->subscriptions);
     rt_free(self);
 }
 
-static void replication_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     const struct replication *self = rt_container_of(part, struct replication, part);
     const struct broker_config *config = config_of(part->topic);
     if (!config || !config->replication.idle_s) return;
@@ -547,22 +547,23 @@ static void replication_look_after(struct broker_part *part) {
                                config->replication.idle_s * RT_NS_PER_S);
 }
 
-static void replication_passes(struct broker_part *part, const struct broker_entry_facts *facts,
-                               struct rt_slice entry) {
+static void on_nonpersistent_entry(struct broker_part *part, const struct broker_entry_facts *facts,
+                                   struct rt_slice entry) {
     const struct replication *self = rt_container_of(part, struct replication, part);
     rt_list_each (node, &self->replicators)
         broker_replicator_pass(rt_container_of(node, struct broker_replicator, link), facts, entry);
 }
 
-static enum broker_turn replication_publish(struct broker_part *part,
-                                            struct broker_publish *publish, struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct replication *self = rt_container_of(part, struct replication, part);
     replicated_subscriptions_published(self->subscriptions, publish, entry);
     subscriptions_later(self);
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
-static void replication_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     const struct replication *self = rt_container_of(part, struct replication, part);
     rt_list_each (node, &self->replicators)
         broker_replicator_wake(rt_container_of(node, struct broker_replicator, link));
@@ -570,18 +571,18 @@ static void replication_woken(struct broker_part *part) {
 
 const struct broker_part_kind broker_part_replication = {
     .name = "replication",
-    .start = replication_start,
-    .stop = replication_stop,
-    .load = replication_load,
-    .configure = replication_configure,
-    .arrives = replication_arrives,
-    .opened = replication_opened,
-    .moved = replication_moved,
-    .sees = replication_sees,
-    .close = replication_close,
-    .end = replication_end,
-    .look_after = replication_look_after,
-    .publish = replication_publish,
-    .woken = replication_woken,
-    .passes = replication_passes,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = on_loop_stop,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .before_producer_add = before_producer_add,
+    .on_subscription_open = on_subscription_open,
+    .on_cursor_reset = on_cursor_reset,
+    .filter_entry = filter_entry,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .check_publish = check_publish,
+    .on_dispatch_wake = on_dispatch_wake,
+    .on_nonpersistent_entry = on_nonpersistent_entry,
 };

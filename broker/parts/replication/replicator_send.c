@@ -277,14 +277,14 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         replicator_entry_ack(self, entry->ordinal);
         return true;
     }
-    enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
-    if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
-    if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SKIPPED) {
+    enum broker_dispatch_decision sight = replication_entry_sight(self, entry, &facts, &schema);
+    if (sight == BROKER_DISPATCH_WAIT) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
+    if (sight == BROKER_DISPATCH_WAIT) return false;
+    if (sight == BROKER_DISPATCH_SKIP) {
         replicator_entry_ack(self, entry->ordinal);
         return true;
     }
-    if (sight == BROKER_SIGHT_LATER) {
+    if (sight == BROKER_DISPATCH_DEFER) {
         undecided_report(self, entry);
         return false;
     }

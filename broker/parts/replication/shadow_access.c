@@ -176,7 +176,7 @@ static void whole_read(struct access *self) {
     rt_buf_fini(&path);
 }
 
-static void access_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     struct broker_common *common = broker_common_of(topic->topics, &broker_part_shadow_access);
     (void)has_cursor;
     if (!common || !managed_ledger_is_shadow(topic->log)) return;
@@ -201,19 +201,19 @@ static void access_load(struct broker_topic *topic, bool has_cursor) {
 }
 
 // More requests may have come since the verdict.
-static void access_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_shadow_access);
     if (part && access_of(part)->is_denied && topic->loading) load_refuse(topic);
 }
 
-static void access_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct access *self = access_of(part);
     (void)deletes;
     rt_timer_cancel(&self->retry);
     if (self->is_checking) meta_record_cancel(&self->record);
 }
 
-static void access_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct access *self = access_of(part);
     rt_list_remove(&self->link);
     meta_records_unwatch(records_of(self), &self->tenant_watch);
@@ -240,7 +240,7 @@ const struct broker_auth *broker_topics_auth(const struct broker_topics *topics)
     return common ? rt_container_of(common, const struct common, common)->auth : NULL;
 }
 
-static void access_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     broker_tables_unwatch(&self->watch);
     while (rt_list_pop_front(&self->accesses)) continue;  // their topics end later
@@ -249,9 +249,9 @@ static void access_stop(struct broker_common *common) {
 
 const struct broker_part_kind broker_part_shadow_access = {
     .name = "shadow_access",
-    .stop = access_stop,
-    .load = access_load,
-    .configure = access_configure,
-    .close = access_close,
-    .end = access_end,
+    .on_loop_stop = on_loop_stop,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
 };

@@ -27,7 +27,7 @@ void broker_shadows_start(struct broker_topics *topics, const struct broker_conf
     broker_common_add(topics, &self->common, &broker_part_shadows);
 }
 
-static void shadows_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     replication_remotes_close(self->remotes);
     rt_free(self);
@@ -93,7 +93,7 @@ static void list_follow(struct shadows *self, const json_t *list) {
     }
 }
 
-static void shadows_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_shadows);
     json_t *policies = NULL;
     if (!part && !topic->settings.has_shadows) return;
@@ -113,26 +113,26 @@ static void shadows_configure(struct broker_topic *topic) {
 
 // LIFE OF THE TOPIC
 
-static void shadows_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;
     rt_list_each_safe (node, &shadows_of(part)->replicators)
         shadow_replicator_close(rt_container_of(node, struct shadow_replicator, link));
 }
 
-static void shadows_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(shadows_of(part));
 }
 
-static void shadows_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     rt_list_each (node, &shadows_of(part)->replicators)
         shadow_replicator_wake(rt_container_of(node, struct shadow_replicator, link));
 }
 
 const struct broker_part_kind broker_part_shadows = {
     .name = "shadows",
-    .stop = shadows_stop,
-    .configure = shadows_configure,
-    .close = shadows_close,
-    .end = shadows_end,
-    .woken = shadows_woken,
+    .on_loop_stop = on_loop_stop,
+    .on_settings_change = on_settings_change,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_dispatch_wake = on_dispatch_wake,
 };

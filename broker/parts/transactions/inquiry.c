@@ -9,13 +9,13 @@ struct inquirer {
     broker_txn_inquirer_fn *ask;
 };
 
-static void inquirer_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     rt_free(rt_container_of(common, struct inquirer, common));
 }
 
 // No topic has this part. It names the state of the loop.
 static const struct broker_part_kind inquirer_kind = {.name = "txn_inquirer",
-                                                      .stop = inquirer_stop};
+                                                      .on_loop_stop = on_loop_stop};
 
 void broker_txn_inquirer_start(struct broker_topics *topics, broker_txn_inquirer_fn *ask) {
     struct inquirer *self = RT_NEW(struct inquirer);

@@ -509,8 +509,8 @@ static bool may_have_log(const struct broker_topic *topic, struct rt_bytes subsc
            !broker_subscription_is_reserved(topic->topics, subscription);
 }
 
-static void pending_creates(struct broker_topic *topic, struct rt_bytes subscription,
-                            struct broker_cursor_change *change) {
+static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
+                                 struct broker_cursor_change *change) {
     if (may_have_log(topic, subscription)) broker_ack_leftover_remove(topic, subscription, change);
 }
 
@@ -536,7 +536,7 @@ static void on_found(struct broker_ack_log_search *base, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void pending_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     struct broker_topic *topic = subscription->topic;
     if (topic->state != BROKER_TOPIC_LOADING ||
         !may_have_log(topic, rt_bytes_of(subscription->name)))
@@ -551,7 +551,7 @@ static void pending_opened(struct broker_subscription *subscription) {
 }
 
 // Commits from before would acknowledge entries again that are to be delivered again.
-static void pending_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     struct pending_acks *self = acks_find(pending_of(subscription->topic), subscription);
     if (!self || self->log.state == BROKER_ACK_LOG_NONE) return;
     self->is_replaying = false;
@@ -560,7 +560,7 @@ static void pending_moved(struct broker_subscription *subscription) {
         broker_ack_trimming_all(&self->trimming, subscription->cursor);
 }
 
-static void pending_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_topic *topic = subscription->topic;
     struct pending *part = pending_of(topic);
     struct pending_acks *self = acks_find(part, subscription);
@@ -578,12 +578,12 @@ static void pending_closes(struct broker_subscription *subscription, bool delete
     broker_ack_log_close(&self->log, deletes);
 }
 
-static void pending_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct pending, part));
 }
 
 // The next owner can repeat a cumulative acknowledgement only if the topic still has its ledger.
-static bool pending_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     const struct pending_acks *self = rt_container_of(part, struct pending, part)->items;
     while (self && !self->is_replaying && !self->has_acked_upto) self = self->hh.next;
     uint64_t last = self ? broker_topic_trimmable(part->topic) : *consumed;
@@ -610,12 +610,12 @@ static bool pending_hold(struct broker_part *part, const struct broker_subscript
 
 const struct broker_part_kind broker_part_pending_acks = {
     .name = "pending_acks",
-    .creates = pending_creates,
-    .opened = pending_opened,
-    .closes = pending_closes,
-    .moved = pending_moved,
-    .end = pending_end,
-    .trims = pending_trims,
-    .waits = pending_wait,
-    .holds = pending_hold,
+    .before_cursor_create = before_cursor_create,
+    .on_subscription_open = on_subscription_open,
+    .before_subscription_close = before_subscription_close,
+    .on_cursor_reset = on_cursor_reset,
+    .destroy = destroy,
+    .limit_trim = limit_trim,
+    .is_dispatch_paused = pending_wait,
+    .is_entry_withheld = pending_hold,
 };

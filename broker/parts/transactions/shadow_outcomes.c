@@ -112,10 +112,10 @@ static void foreign_end(struct outcomes *self) {
     }
 }
 
-static enum broker_sight known_sight(const struct outcomes *self, uint64_t ordinal) {
-    if (broker_ordinal_set_has(&self->aborted, ordinal)) return BROKER_SIGHT_SKIPPED;
-    return broker_ordinal_set_has(&self->committed, ordinal) ? BROKER_SIGHT_SENT
-                                                             : BROKER_SIGHT_WAITS;
+static enum broker_dispatch_decision known_sight(const struct outcomes *self, uint64_t ordinal) {
+    if (broker_ordinal_set_has(&self->aborted, ordinal)) return BROKER_DISPATCH_SKIP;
+    return broker_ordinal_set_has(&self->committed, ordinal) ? BROKER_DISPATCH_SEND
+                                                             : BROKER_DISPATCH_WAIT;
 }
 
 static bool is_at_end(const struct outcomes *self) {
@@ -141,7 +141,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     if (topic->state != BROKER_TOPIC_READY) return broker_topic_drop(topic);
     if (self->next == before)
         broker_topic_retry(topic);
-    else if (known_sight(self, self->wanted) == BROKER_SIGHT_WAITS && !is_at_end(self))
+    else if (known_sight(self, self->wanted) == BROKER_DISPATCH_WAIT && !is_at_end(self))
         read_start(self);
     else
         broker_topic_wake(topic);
@@ -175,12 +175,13 @@ static bool is_suspended(const struct outcomes *self, uint64_t ordinal) {
                source_ledger(self, SUSPENDED_KEY);
 }
 
-enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t ordinal) {
+enum broker_dispatch_decision broker_txn_shadow_sight(struct broker_topic *topic,
+                                                      uint64_t ordinal) {
     struct broker_part *part = broker_part_of(topic, &broker_part_shadow_outcomes);
     struct outcomes *self = part ? outcomes_of(part) : RT_NEW(struct outcomes);
     if (!part) broker_part_add(topic, &self->part, &broker_part_shadow_outcomes);
-    const enum broker_sight sight = known_sight(self, ordinal);
-    if (sight != BROKER_SIGHT_WAITS || self->is_reading || topic->state != BROKER_TOPIC_READY)
+    const enum broker_dispatch_decision sight = known_sight(self, ordinal);
+    if (sight != BROKER_DISPATCH_WAIT || self->is_reading || topic->state != BROKER_TOPIC_READY)
         return sight;
     if (ordinal > self->next || is_rescan_due(self, ordinal)) scan_reset(self, ordinal);
     if (ordinal < self->first) {
@@ -190,12 +191,12 @@ enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t o
     self->wanted = ordinal;
     if (!is_at_end(self)) {
         read_start(self);
-        return BROKER_SIGHT_WAITS;
+        return BROKER_DISPATCH_WAIT;
     }
     recorded_take(self);
     foreign_end(self);
-    if (known_sight(self, ordinal) == BROKER_SIGHT_WAITS && is_suspended(self, ordinal))
-        return BROKER_SIGHT_LATER;
+    if (known_sight(self, ordinal) == BROKER_DISPATCH_WAIT && is_suspended(self, ordinal))
+        return BROKER_DISPATCH_DEFER;
     broker_topic_retry(topic);  // a new entry wakes the topic, but a change of the record does not
     return known_sight(self, ordinal);
 }
@@ -219,14 +220,14 @@ static void trimmed_forget(struct broker_ordinal_set *set, uint64_t last) {
         (void)broker_ordinal_set_remove(set, at);
 }
 
-static void outcomes_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct outcomes *self = outcomes_of(part);
     const uint64_t last = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
     trimmed_forget(&self->committed, last);
     trimmed_forget(&self->aborted, last);
 }
 
-static void outcomes_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct outcomes *self = outcomes_of(part);
     scan_reset(self, 0);
     broker_ordinal_set_clear(&self->committed);
@@ -269,7 +270,7 @@ void broker_txn_shadows_release(struct broker_topic *source) {
 
 const struct broker_part_kind broker_part_shadow_outcomes = {
     .name = "shadow_outcomes",
-    .end = outcomes_end,
-    .look_after = outcomes_look_after,
-    .explains = outcomes_explain,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .get_blocked_reason = outcomes_explain,
 };

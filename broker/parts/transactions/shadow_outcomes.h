@@ -12,6 +12,6 @@
 void broker_txn_shadows_release(struct broker_topic *source);
 
 // broker_txn_sight for the message of a transaction at this ordinal of a shadow topic.
-enum broker_sight broker_txn_shadow_sight(struct broker_topic *topic, uint64_t ordinal);
+enum broker_dispatch_decision broker_txn_shadow_sight(struct broker_topic *topic, uint64_t ordinal);
 
 #endif

@@ -112,7 +112,7 @@ static void markers_keep(struct broker_topic *topic) {
     broker_txn_shadows_release(topic);
 }
 
-static void txns_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     uint64_t start;
     (void)has_cursor;
     if (managed_ledger_is_shadow(topic->log)) return;
@@ -130,7 +130,7 @@ static void txns_load(struct broker_topic *topic, bool has_cursor) {
     broker_txn_replay(self, start + 1);
 }
 
-static void txns_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_txn_buffer *self = buffer_find(topic);
     if (self && self->is_taken_over) broker_txn_buffer_advance(self);
 }
@@ -145,9 +145,9 @@ static struct broker_txn **note_of(struct broker_part *part, struct broker_publi
     return broker_publish_note(part, publish);
 }
 
-static enum broker_turn refuse(struct broker_publish *publish, const char *why) {
+static enum broker_publish_decision refuse(struct broker_publish *publish, const char *why) {
     publish->refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
-    return BROKER_TURN_REFUSED;
+    return BROKER_PUBLISH_REJECT;
 }
 
 enum broker_txn_presence broker_txn_presence(const struct broker_topic *topic,
@@ -161,17 +161,18 @@ enum broker_txn_presence broker_txn_presence(const struct broker_topic *topic,
     return (txn->first || txn->sends) && !self->next ? BROKER_TXN_UNDER_WAY : BROKER_TXN_ABSENT;
 }
 
-static enum broker_turn txns_publish(struct broker_part *part, struct broker_publish *publish,
-                                     struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct broker_txn_buffer *self = buffer_of(part);
     const struct broker_entry_facts *facts = publish->facts;
     (void)entry;
-    if (!facts->has_txn || !part->topic->settings.transacts) return BROKER_TURN_GOES_ON;
+    if (!facts->has_txn || !part->topic->settings.transacts) return BROKER_PUBLISH_CONTINUE;
     if (facts->is_marker) return refuse(publish, "Only brokers write markers of transactions");
     if (!self->is_prepared || (self->next && !self->known_from)) {
         self->is_wanted = true;
         broker_txn_buffer_advance(self);
-        return BROKER_TURN_WAITS;
+        return BROKER_PUBLISH_WAIT;
     }
     struct broker_txn *txn = broker_txn_find(self, &facts->txn);
     if (broker_txn_presence(part->topic, &facts->txn) == BROKER_TXN_ENDED)
@@ -180,15 +181,15 @@ static enum broker_turn txns_publish(struct broker_part *part, struct broker_pub
         broker_txn_inquire_now(part->topic, NULL, &facts->txn)) {
         self->has_doubts = true;
         broker_txn_inquiry_arm(part->topic, &self->inquiry);
-        return BROKER_TURN_WAITS;
+        return BROKER_PUBLISH_WAIT;
     }
     txn = broker_txn_add(self, &facts->txn);
     txn->sends++;
     *note_of(part, publish) = txn;
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
-static void txns_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct broker_txn_buffer *self = buffer_of(part);
     struct broker_txn *txn = *note_of(part, publish);
     if (!txn) return;
@@ -221,50 +222,51 @@ static bool txns_wait(const struct broker_part *part,
     return (self->next || self->needs_aborts) && (!self->known_from || is_behind);
 }
 
-enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct managed_entry *entry,
-                                   const struct broker_entry_facts *facts) {
+enum broker_dispatch_decision broker_txn_sight(struct broker_topic *topic,
+                                               const struct managed_entry *entry,
+                                               const struct broker_entry_facts *facts) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     bool transacts = topic->settings.transacts;
     struct broker_txn_buffer *self = transacts || facts->has_txn ? buffer_find(topic) : NULL;
-    if (topic->held_from && entry->ordinal >= topic->held_from) return BROKER_SIGHT_WAITS;
-    if (self && self->is_taken_over) return BROKER_SIGHT_WAITS;
-    if (!facts->has_txn) return BROKER_SIGHT_SENT;
+    if (topic->held_from && entry->ordinal >= topic->held_from) return BROKER_DISPATCH_WAIT;
+    if (self && self->is_taken_over) return BROKER_DISPATCH_WAIT;
+    if (!facts->has_txn) return BROKER_DISPATCH_SEND;
     if (managed_ledger_is_shadow(topic->log))
-        return facts->is_marker ? BROKER_SIGHT_SENT
+        return facts->is_marker ? BROKER_DISPATCH_SEND
                                 : broker_txn_shadow_sight(topic, entry->ordinal);
     if (self && broker_txn_gap_has(self, entry->ordinal)) {
         if (self->next || broker_stats_now_ms(topic->topics) - self->replayed_ms < GAP_PAUSE_MS) {
             broker_topic_retry(topic);
-            return BROKER_SIGHT_WAITS;
+            return BROKER_DISPATCH_WAIT;
         }
         broker_txn_gap_reopen(self, entry->ordinal);
     }
     if (!self || entry->ordinal < self->known_from || !self->known_from) {
-        if (self && self->next) return BROKER_SIGHT_WAITS;
+        if (self && self->next) return BROKER_DISPATCH_WAIT;
         if (!self)
             rt_log_info("broker", "reads how the transactions of a topic ended topic=%s",
                         topic->full);
         if (!self) self = buffer_add(topic);
-        if (broker_txn_buffer_search(self)) return BROKER_SIGHT_WAITS;
+        if (broker_txn_buffer_search(self)) return BROKER_DISPATCH_WAIT;
         bool needs_all = transacts && !self->known_from;
         broker_txn_replay(self, needs_all ? broker_ledger_list_first(spans) + 1 : entry->ordinal);
-        return BROKER_SIGHT_WAITS;
+        return BROKER_DISPATCH_WAIT;
     }
     const struct broker_txn_id id = broker_txn_id_of(self, entry, facts);
     const struct broker_txn *txn = broker_txn_find(self, &id);
-    if (txn && (txn->state == BROKER_TXN_ABORTED || txn->former_abort)) return BROKER_SIGHT_SKIPPED;
+    if (txn && (txn->state == BROKER_TXN_ABORTED || txn->former_abort)) return BROKER_DISPATCH_SKIP;
     if (broker_txn_outcome_unknown_from(self, &id)) {
-        if (topic->topics->skips_lost) return BROKER_SIGHT_SKIPPED;
+        if (topic->topics->skips_lost) return BROKER_DISPATCH_SKIP;
         broker_topic_retry(topic);  // the setting is dynamic
-        return BROKER_SIGHT_WAITS;
+        return BROKER_DISPATCH_WAIT;
     }
-    return txn || transacts ? BROKER_SIGHT_SENT : BROKER_SIGHT_LATER;
+    return txn || transacts ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_DEFER;
 }
 
-static enum broker_sight txns_see(struct broker_subscription *subscription,
-                                  const struct managed_entry *entry,
-                                  const struct broker_entry_facts *facts) {
-    if (broker_subscription_reads_uncommitted(subscription)) return BROKER_SIGHT_SENT;
+static enum broker_dispatch_decision txns_see(struct broker_subscription *subscription,
+                                              const struct managed_entry *entry,
+                                              const struct broker_entry_facts *facts) {
+    if (broker_subscription_reads_uncommitted(subscription)) return BROKER_DISPATCH_SEND;
     return broker_txn_sight(subscription->topic, entry, facts);
 }
 
@@ -303,14 +305,14 @@ static bool txns_explain(const struct broker_part *part,
 
 // UPKEEP
 
-static void txns_rolled(struct broker_topic *topic) {
+static void on_ledger_rollover(struct broker_topic *topic) {
     struct broker_txn_buffer *self = buffer_find(topic);
     if (!self || !self->has_start) return;
     self->moves_start = true;
     broker_txn_buffer_advance(self);
 }
 
-static void txns_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct broker_txn_buffer *self = buffer_of(part);
     broker_txn_buffer_trimmed(self);
     // The next snapshot deletes the segments of trimmed transactions.
@@ -332,7 +334,7 @@ static bool txns_trim(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-static void txns_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_txn_buffer *self = buffer_of(part);
     if (deletes) broker_txn_snapshot_remove(self);
     self->is_closing = true;
@@ -343,7 +345,7 @@ static void txns_close(struct broker_part *part, bool deletes) {
     broker_txn_ends_fail(self);
 }
 
-static void txns_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_txn_buffer *self = buffer_of(part);
     rt_timer_cancel(&self->retry);
     rt_timer_cancel(&self->preparation);
@@ -407,19 +409,19 @@ void broker_txn_snapshots_start(struct broker_topics *topics, const struct broke
 
 const struct broker_part_kind broker_part_transactions = {
     .name = "transactions",
-    .stop = broker_snapshots_stop,
+    .on_loop_stop = broker_snapshots_stop,
     .publish_bytes = sizeof(struct broker_txn *),
-    .load = txns_load,
-    .configure = txns_configure,
-    .rolled = txns_rolled,
-    .enlists = txns_enlist,
-    .sees = txns_see,
-    .close = txns_close,
-    .end = txns_end,
-    .look_after = txns_look_after,
-    .trims = txns_trim,
-    .publish = txns_publish,
-    .stored = txns_stored,
-    .waits = txns_wait,
-    .explains = txns_explain,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .on_ledger_rollover = on_ledger_rollover,
+    .before_txn_publish = txns_enlist,
+    .filter_entry = txns_see,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .limit_trim = txns_trim,
+    .check_publish = check_publish,
+    .on_append_done = on_append_done,
+    .is_dispatch_paused = txns_wait,
+    .get_blocked_reason = txns_explain,
 };

@@ -46,9 +46,10 @@ bool broker_txn_was_used(const struct broker_topic *topic);
 void broker_txn_snapshots_start(struct broker_topics *topics, const struct broker_config *config,
                                 const char *url, const char *url_tls);
 
-// Whether readers get an entry: BROKER_SIGHT_SKIPPED if its transaction was aborted,
-// BROKER_SIGHT_WAITS if this is not known yet or a transaction is open.
-enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct managed_entry *entry,
-                                   const struct broker_entry_facts *facts);
+// Whether readers get an entry: BROKER_DISPATCH_SKIP if its transaction was aborted,
+// BROKER_DISPATCH_WAIT if this is not known yet or a transaction is open.
+enum broker_dispatch_decision broker_txn_sight(struct broker_topic *topic,
+                                               const struct managed_entry *entry,
+                                               const struct broker_entry_facts *facts);
 
 #endif

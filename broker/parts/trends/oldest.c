@@ -28,14 +28,15 @@ static void search_free(struct search *search) {
     rt_free(search);
 }
 
-static void searches_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct searches *self = rt_container_of(common, struct searches, common);
     for (struct rt_list *node; (node = rt_list_pop_front(&self->waiting));)
         search_free(rt_container_of(node, struct search, link));
     rt_free(self);
 }
 
-static const struct broker_part_kind kind = {.name = "oldest records", .stop = searches_stop};
+static const struct broker_part_kind kind = {.name = "oldest records",
+                                             .on_loop_stop = on_loop_stop};
 
 // Returns NULL once the topics are closing.
 static struct searches *searches_of(struct broker_topics *topics) {

@@ -119,7 +119,7 @@ bool broker_trends_read(struct broker_topics *topics, enum trend_scope scope, st
 
 // THE PART
 
-static void trends_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     struct trends *self = RT_NEW(struct trends);
     self->tables[TREND_OF_LOOP].capacity = 1;
     self->tables[TREND_OF_NAMESPACE].capacity = NAMESPACES_MAX;
@@ -131,7 +131,7 @@ static void trends_start(struct broker_topics *topics) {
     round_end(self, self->started_ns);
 }
 
-static void trends_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct trends *self = rt_container_of(common, struct trends, common);
     rt_timer_cancel(&self->timer);
     broker_walk_end(common->topics, &self->walk);
@@ -140,4 +140,4 @@ static void trends_stop(struct broker_common *common) {
 }
 
 const struct broker_part_kind broker_part_trends = {
-    .name = "trends", .start = trends_start, .stop = trends_stop};
+    .name = "trends", .on_loop_start = on_loop_start, .on_loop_stop = on_loop_stop};

@@ -33,7 +33,7 @@ static struct broker_search *search_new(struct broker_topic *topic) {
     return self->search = RT_NEW(struct broker_search);
 }
 
-static void backlog_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct backlog *self = rt_container_of(part, struct backlog, part);
     assert(!self->search);
     rt_free(self);
@@ -107,7 +107,7 @@ static bool has_local_producers(const struct broker_topic *topic) {
     return false;
 }
 
-static bool backlog_refuses(const struct broker_topic *topic,
+static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     enum broker_quota_policy policy = BROKER_QUOTA_HOLD;
@@ -216,6 +216,6 @@ void broker_backlog_look_at(struct broker_topic *topic) {
 
 const struct broker_part_kind broker_part_backlogs = {
     .name = "backlogs",
-    .refuses = backlog_refuses,
-    .end = backlog_end,
+    .reject_producer = reject_producer,
+    .destroy = destroy,
 };

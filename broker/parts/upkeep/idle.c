@@ -88,7 +88,7 @@ static bool is_deletable(const struct broker_topic *topic) {
     return true;
 }
 
-static void idle_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     if (deletes && rt_container_of(part, struct idle, part)->is_deleting)
         broker_topic_records_delete(part->topic);
 }
@@ -176,13 +176,14 @@ void broker_idle_reset(struct broker_topic *topic) {
 }
 
 // A mover of delays comes by regularly while messages wait for the topic.
-static void idle_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     if (rt_bytes_starts_with(producer->name,
                              RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_DELAYS ".")))
         broker_idle_reset(topic);
 }
 
-static void idle_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct idle, part));
 }
 
@@ -214,7 +215,7 @@ void broker_idle_look_at(struct broker_topic *topic) {
 
 const struct broker_part_kind broker_part_idle = {
     .name = "idle",
-    .arrives = idle_arrives,
-    .close = idle_close,
-    .end = idle_end,
+    .before_producer_add = before_producer_add,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
 };

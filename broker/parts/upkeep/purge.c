@@ -288,7 +288,7 @@ static void round_fire(struct rt_timer *timer) {
                      RT_BYTES_LITERAL(BROKER_KEPT_ROOT), &self->arena, NULL, on_listed);
 }
 
-static void rounds_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct rounds *self = rt_container_of(common, struct rounds, common);
     rt_timer_cancel(&self->timer);
     self->is_stopped = true;
@@ -297,7 +297,7 @@ static void rounds_stop(struct broker_common *common) {
     meta_record_cancel(&self->listing);
 }
 
-static const struct broker_part_kind rounds_kind = {.name = "purges", .stop = rounds_stop};
+static const struct broker_part_kind rounds_kind = {.name = "purges", .on_loop_stop = on_loop_stop};
 
 void broker_purges_start(struct broker_topics *topics) {
     struct rounds *self = RT_NEW(struct rounds);

@@ -13,7 +13,7 @@ static struct broker_upkeep *upkeep_of(const struct broker_topics *topics) {
 
 static void topic_tidy(struct broker_topic *topic) {
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->look_after) part->kind->look_after(part);
+        if (part->kind->on_periodic_check) part->kind->on_periodic_check(part);
     }
     broker_topic_trim(topic);
     // There is no trim if the last ledger is deleted, or if a part holds all entries back.
@@ -95,7 +95,7 @@ static void round_init(struct broker_upkeep *self, struct broker_round *round,
     broker_walk_add(self->common.topics, &round->walk);
 }
 
-static void upkeep_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     static const struct broker_paces paces = {TRIM_S, BACKLOG_S, IDLE_S};
     struct broker_upkeep *self = RT_NEW(struct broker_upkeep);
     broker_common_add(topics, &self->common, &broker_part_upkeep);
@@ -105,7 +105,7 @@ static void upkeep_start(struct broker_topics *topics) {
     broker_upkeep_pace(topics, &paces);
 }
 
-static void upkeep_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct broker_upkeep *self = rt_container_of(common, struct broker_upkeep, common);
     timers_cancel(self);
     broker_walk_end(common->topics, &self->trim.walk);
@@ -116,8 +116,8 @@ static void upkeep_stop(struct broker_common *common) {
 
 const struct broker_part_kind broker_part_upkeep = {
     .name = "upkeep",
-    .start = upkeep_start,
-    .stop = upkeep_stop,
-    .configure = broker_topic_log_rules_apply,
-    .rolled = broker_topic_log_rules_apply,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = on_loop_stop,
+    .on_settings_change = broker_topic_log_rules_apply,
+    .on_ledger_rollover = broker_topic_log_rules_apply,
 };

@@ -99,7 +99,8 @@ static bool parts_bar(const struct service_consumer *self,
                       struct broker_refusal *refusal) {
     const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
     for (; *kind; kind++) {
-        if ((*kind)->bars && (*kind)->bars(subscription, &self->core, self->joining->type, refusal))
+        if ((*kind)->reject_consumer &&
+            (*kind)->reject_consumer(subscription, &self->core, self->joining->type, refusal))
             return true;
     }
     return false;

@@ -19,7 +19,7 @@ static void searcher_free(struct broker_common *common) {
 }
 
 static const struct broker_part_kind searcher_kind = {.name = "queue search",
-                                                      .stop = searcher_free};
+                                                      .on_loop_stop = searcher_free};
 
 // Returns NULL if the broker has no listener with queues, or is stopping.
 static const struct searcher *searcher_of(const struct broker_service *service) {

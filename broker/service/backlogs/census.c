@@ -151,7 +151,7 @@ static void mean_update(struct backlog_census *census, size_t size) {
 void backlog_census_add_delay(struct broker_backlog *self, uint64_t ordinal,
                               int64_t deliver_at_ms) {
     if (!backlog_is_delayed(self, ordinal))
-        (void)broker_part_delayed.sees(
+        (void)broker_part_delayed.filter_entry(
             self->subscription, &(struct managed_entry){.ordinal = ordinal},
             &(struct broker_entry_facts){.deliver_at_ms = deliver_at_ms});
     self->census.has_delays |= backlog_is_delayed(self, ordinal);
@@ -203,16 +203,16 @@ static bool entry_count(struct broker_backlog *self, const struct managed_entry 
         backlog_weighing_add(self, backlog_weight_new(self->loop, entry, NULL));
         return true;
     }
-    enum broker_sight sight =
-        facts.is_marker ? BROKER_SIGHT_SKIPPED
-                        : broker_part_transactions.sees(self->subscription, entry, &facts);
-    if (sight == BROKER_SIGHT_SENT)
-        sight = broker_part_sent_back.sees(self->subscription, entry, &facts);
-    if (sight == BROKER_SIGHT_SKIPPED) {
+    enum broker_dispatch_decision sight =
+        facts.is_marker ? BROKER_DISPATCH_SKIP
+                        : broker_part_transactions.filter_entry(self->subscription, entry, &facts);
+    if (sight == BROKER_DISPATCH_SEND)
+        sight = broker_part_sent_back.filter_entry(self->subscription, entry, &facts);
+    if (sight == BROKER_DISPATCH_SKIP) {
         entry_discard(self, entry->ordinal);
         return true;
     }
-    if (sight == BROKER_SIGHT_WAITS) return false;
+    if (sight == BROKER_DISPATCH_WAIT) return false;
     if (facts.deliver_at_ms > 0)
         backlog_census_add_delay(self, entry->ordinal, facts.deliver_at_ms);
     else if (backlog_is_free(self, entry->ordinal))

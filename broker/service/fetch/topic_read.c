@@ -130,11 +130,11 @@ static bool entry_examine(struct broker_topic_read *self, struct broker_subscrip
         storage_fail(self, RT_ECORRUPT);
         return false;
     }
-    enum broker_sight sight = BROKER_SIGHT_SKIPPED;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SKIP;
     view->next = self->reader.next;
     if (!err) sight = broker_reader_sees(&self->reader, view, entry, &facts, self->is_from_part);
-    if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SENT) {
+    if (sight == BROKER_DISPATCH_WAIT) return false;
+    if (sight == BROKER_DISPATCH_SEND) {
         const struct broker_stored sent = {entry->payload.size, facts.messages, facts.is_chunk};
         if (!broker_reader_take(&self->reader, view, &sent, sent.bytes)) return false;
         broker_fetched_add(&self->fetched, entry->position, entry->payload, &facts);
@@ -180,8 +180,8 @@ static bool entries_read(struct broker_reader *reader) {
     broker_reader_stand_in(reader, &view);
     self->is_from_part = false;
     for (struct broker_part *part = self->topic->parts; part; part = part->next) {
-        if (!part->kind->reads) continue;
-        self->is_from_part = part->kind->reads(part, &view, storage, on_entries);
+        if (!part->kind->override_read) continue;
+        self->is_from_part = part->kind->override_read(part, &view, storage, on_entries);
         if (self->is_from_part) return true;
     }
     self->fetched.is_at_end = storage->first > last;

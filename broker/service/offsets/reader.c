@@ -187,14 +187,14 @@ static bool entry_visit(struct broker_offset_walk *walk, const struct broker_wal
         if (limit > self->polled.end) self->polled.end = walk->from.offset = limit;
         return false;
     }
-    enum broker_sight sight = BROKER_SIGHT_SKIPPED;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SKIP;
     self->base.next = next_ordinal(self);
     broker_reader_stand_in(&self->base, &view);
     if (!entry->facts.is_chunk || broker_entry_is_last_chunk(&entry->facts))
         sight = broker_reader_sees(&self->base, &view, entry->stored, &entry->facts,
                                    entry->behind.compacted_ledger >= 0);
-    if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SENT && !entry_take(self, &view, entry)) return false;
+    if (sight == BROKER_DISPATCH_WAIT) return false;
+    if (sight == BROKER_DISPATCH_SEND && !entry_take(self, &view, entry)) return false;
     self->polled.end = entry->behind.point.offset;
     return true;
 }

@@ -114,14 +114,15 @@ static void sweep_fire(struct rt_timer *timer) {
     if (self->partitions) rt_timer_after(timer, SWEEP_S * RT_NS_PER_S);
 }
 
-static void table_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct table *self = rt_container_of(common, struct table, common);
     rt_timer_cancel(&self->sweep);
     expired_free(self, UINT64_MAX);
     rt_free(self);
 }
 
-static const struct broker_part_kind kind = {.name = "uncommitted groups", .stop = table_stop};
+static const struct broker_part_kind kind = {.name = "uncommitted groups",
+                                             .on_loop_stop = on_loop_stop};
 
 static struct table *table_need(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &kind);

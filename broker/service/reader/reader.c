@@ -92,7 +92,8 @@ bool broker_reader_features_wait(const struct broker_reader *reader) {
     struct broker_subscription view;
     broker_reader_stand_in(reader, &view);
     for (const struct broker_part *part = reader->topic->parts; part; part = part->next) {
-        if (part->kind->waits && is_asked(reader, part->kind) && part->kind->waits(part, &view))
+        if (part->kind->is_dispatch_paused && is_asked(reader, part->kind) &&
+            part->kind->is_dispatch_paused(part, &view))
             return true;
     }
     return false;
@@ -108,18 +109,21 @@ static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
     return false;
 }
 
-enum broker_sight broker_reader_sees(struct broker_reader *reader, struct broker_subscription *view,
-                                     const struct managed_entry *entry,
-                                     const struct broker_entry_facts *facts, bool is_compacted) {
-    enum broker_sight sight = facts->is_marker ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+enum broker_dispatch_decision broker_reader_sees(struct broker_reader *reader,
+                                                 struct broker_subscription *view,
+                                                 const struct managed_entry *entry,
+                                                 const struct broker_entry_facts *facts,
+                                                 bool is_compacted) {
+    enum broker_dispatch_decision sight =
+        facts->is_marker ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
     for (uint64_t rows = reader->seeing_parts; rows && !sight; rows &= rows - 1) {
         const struct broker_part_kind *kind = reader->topic->topics->parts[__builtin_ctzll(rows)];
-        if ((is_compacted && !kind->sees_compacted) || !is_asked(reader, kind)) continue;
-        sight = kind->sees(view, entry, facts);
+        if ((is_compacted && !kind->filters_compacted) || !is_asked(reader, kind)) continue;
+        sight = kind->filter_entry(view, entry, facts);
         if (sight && kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
-            sight = BROKER_SIGHT_SENT;
+            sight = BROKER_DISPATCH_SEND;
     }
-    reader->is_blocked = sight == BROKER_SIGHT_WAITS;
+    reader->is_blocked = sight == BROKER_DISPATCH_WAIT;
     return sight;
 }
 

@@ -50,7 +50,7 @@ rt_err broker_subscription_join(struct broker_subscription *subscription,
     if (!broker_subscription_is_shared(subscription)) broker_active_update(subscription, consumer);
     const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
     for (; *kind; kind++) {
-        if ((*kind)->welcomes) (*kind)->welcomes(consumer);
+        if ((*kind)->on_consumer_added) (*kind)->on_consumer_added(consumer);
     }
     return RT_OK;
 }
@@ -59,7 +59,7 @@ void broker_subscription_leave(struct broker_consumer *consumer) {
     struct broker_subscription *subscription = consumer->subscription;
     if (!subscription) return;
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->departs) part->kind->departs(part, consumer);
+        if (part->kind->before_consumer_remove) part->kind->before_consumer_remove(part, consumer);
     }
     rt_list_remove(&consumer->link);
     subscription->consumer_count--;

@@ -16,7 +16,7 @@ enum { SEPARATING_MS = 30000 };
 // Returns NULL if the topic does not split batches.
 static const struct broker_trusted_keys *trusted_of(const struct broker_topic *topic) {
     const struct broker_part *part = topic->parts;
-    while (part && !part->kind->splits) part = part->next;
+    while (part && !part->kind->split_batch) part = part->next;
     return part ? rt_container_of(part, const struct broker_trusted_keys, part) : NULL;
 }
 

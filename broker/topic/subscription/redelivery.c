@@ -66,7 +66,8 @@ static bool parts_keep(const struct broker_returned *returned) {
                     .subscription = returned->subscription, .consumer = returned->consumer,
                     .cause = returned->cause);
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->returned && part->kind->returned(part, returned)) return true;
+        if (part->kind->intercept_redelivery && part->kind->intercept_redelivery(part, returned))
+            return true;
     }
     return false;
 }

@@ -72,7 +72,8 @@ struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
 void broker_subscription_free(struct broker_subscription *subscription) {
     assert(!subscription->is_reading && rt_list_is_empty(&subscription->consumers));
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->frees) part->kind->frees(part, subscription);
+        if (part->kind->before_subscription_free)
+            part->kind->before_subscription_free(part, subscription);
     }
     rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
     rt_account_wait_cancel(&subscription->turn_wait);
@@ -118,7 +119,7 @@ void broker_subscription_reset(struct broker_subscription *subscription, uint64_
     else
         broker_acks_reset(subscription->own, done);
     for (; *kind && subscription->cursor; kind++) {
-        if ((*kind)->moved) (*kind)->moved(subscription);
+        if ((*kind)->on_cursor_reset) (*kind)->on_cursor_reset(subscription);
     }
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_RESET, done + 1,
                     broker_ledger_list_last(spans_of(subscription)), .subscription = subscription);

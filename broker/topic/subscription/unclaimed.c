@@ -167,8 +167,8 @@ static bool is_followed(const struct broker_topic *topic, struct rt_bytes subscr
 }
 
 // There is one early range, so it also takes in what earlier subscriptions had since it began.
-static void unclaimed_creates(struct broker_topic *topic, struct rt_bytes subscription,
-                              struct broker_cursor_change *change) {
+static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
+                                 struct broker_cursor_change *change) {
     if (!is_followed(topic, subscription)) return;
     struct record record = record_load(topic);
     const struct range early = unexpired(topic, record.early);
@@ -193,7 +193,7 @@ static void unclaimed_claim(struct broker_subscription *subscription) {
 }
 
 // Deleting the last subscription frees its backlog.
-static void unclaimed_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_topic *topic = subscription->topic;
     if (!deletes || topic->keeping || !is_followed(topic, rt_bytes_of(subscription->name)) ||
         is_subscribed(topic, subscription) || broker_topic_subscribing(topic))
@@ -206,7 +206,8 @@ static void unclaimed_closes(struct broker_subscription *subscription, bool dele
 
 // THE BROKER'S OWN PRODUCERS
 
-static void unclaimed_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     if (!broker_label_is_own(producer->name) || topic->writes ||
         !rt_list_is_empty(&topic->producers) || broker_part_of(topic, &broker_part_unclaimed))
         return;
@@ -215,22 +216,22 @@ static void unclaimed_arrives(struct broker_topic *topic, const struct broker_pr
     broker_part_add(topic, &self->part, &broker_part_unclaimed);
 }
 
-static void unclaimed_joined(struct broker_part *part, struct broker_producer *producer) {
+static void on_producer_added(struct broker_part *part, struct broker_producer *producer) {
     if (!broker_label_is_own(producer->name))
         rt_container_of(part, struct own_writes, part)->before = UINT64_MAX;
 }
 
-static void unclaimed_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct own_writes, part));
 }
 
 const struct broker_part_kind broker_part_unclaimed = {
     .name = "unclaimed",
-    .arrives = unclaimed_arrives,
-    .creates = unclaimed_creates,
-    .opened = unclaimed_claim,
-    .closes = unclaimed_closes,
-    .moved = unclaimed_claim,
-    .end = unclaimed_end,
-    .joined = unclaimed_joined,
+    .before_producer_add = before_producer_add,
+    .before_cursor_create = before_cursor_create,
+    .on_subscription_open = unclaimed_claim,
+    .before_subscription_close = before_subscription_close,
+    .on_cursor_reset = unclaimed_claim,
+    .destroy = destroy,
+    .on_producer_added = on_producer_added,
 };

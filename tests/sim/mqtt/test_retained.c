@@ -208,7 +208,7 @@ Test(mqtt_retained, the_oldest_deletions_make_room_for_new_ones) {
 }
 
 static void replicator_announce(void *topic) {
-    broker_part_clock.arrives(topic, &(struct broker_producer){.is_replicator = true});
+    broker_part_clock.before_producer_add(topic, &(struct broker_producer){.is_replicator = true});
 }
 
 // The paused bookies delay the read of the last entry, while the brokers' clocks are behind. The

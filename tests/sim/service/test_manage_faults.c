@@ -251,7 +251,7 @@ static void taking_begin(void *topic) {
                                          &(struct broker_producer){.state = BROKER_PRODUCER_IN},
                                      .facts = &(struct broker_entry_facts){.messages = 1}};
     struct broker_part *part = broker_part_of(topic, &broker_part_added_partition);
-    cr_assert_eq(part->kind->publish(part, &publish, RT_BYTES(NULL, 0)), BROKER_TURN_WAITS);
+    cr_assert_eq(part->kind->check_publish(part, &publish, RT_BYTES(NULL, 0)), BROKER_PUBLISH_WAIT);
 }
 
 Test(manage, a_recreated_subscription_hides_no_other_from_an_added_partition) {

@@ -172,7 +172,7 @@ static void close_now(struct stage *stage) {
     HASH_DEL(stage->topic.subscriptions, stage->subscription);
     broker_subscription_free(stage->subscription);
     for (struct broker_part *part = stage->topic.parts; part; part = part->next) {
-        if (part->kind->close) part->kind->close(part, false);
+        if (part->kind->on_topic_close) part->kind->on_topic_close(part, false);
     }
     broker_parts_end(&stage->topic);
     rt_free(stage->topic.in);

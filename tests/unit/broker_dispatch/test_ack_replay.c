@@ -55,7 +55,7 @@ static void load(struct stage *stage) {
     stage_answer_records(RT_OK, "");
     subscription = stage_cursor(stage, "c");
     subscription->cursor->ledger = &stage->log;
-    broker_part_pending_acks.opened(subscription);
+    broker_part_pending_acks.on_subscription_open(subscription);
 }
 
 static void begin(struct stage *stage) {
@@ -69,8 +69,8 @@ static void begin(struct stage *stage) {
 }
 
 static bool waits(const struct stage *stage) {
-    return broker_part_pending_acks.waits(broker_part_of(&stage->topic, &broker_part_pending_acks),
-                                          subscription);
+    return broker_part_pending_acks.is_dispatch_paused(
+        broker_part_of(&stage->topic, &broker_part_pending_acks), subscription);
 }
 
 static void open_log(struct stage *stage) {
@@ -92,7 +92,7 @@ static void replay(struct stage *stage) {
 }
 
 static void close_log(struct stage *stage) {
-    broker_part_pending_acks.closes(subscription, false);
+    broker_part_pending_acks.before_subscription_close(subscription, false);
     stage->topic.holds = 0;
 }
 

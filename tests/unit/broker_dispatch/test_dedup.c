@@ -34,7 +34,7 @@ static void begin(struct stage *stage) {
 }
 
 static void end(struct stage *stage) {
-    broker_part_dedup.left(&dedup->part, &producer);
+    broker_part_dedup.on_producer_removed(&dedup->part, &producer);
     rt_list_remove(&producer.link);
     dedup->state = BROKER_DEDUP_OFF;
     broker_parts_end(&stage->topic);
@@ -49,16 +49,17 @@ static bool begins(struct broker_publish *publish, uint64_t sequence) {
     publish->producer = &producer;
     publish->topic = producer.topic;
     proto_pulsar_entry_encode(&metadata, RT_BYTES(NULL, 0), &w);
-    enum broker_turn turn = broker_part_dedup.publish(&dedup->part, publish, rt_buf_bytes(&entry));
+    enum broker_publish_decision turn =
+        broker_part_dedup.check_publish(&dedup->part, publish, rt_buf_bytes(&entry));
     rt_buf_fini(&entry);
-    return turn == BROKER_TURN_GOES_ON;
+    return turn == BROKER_PUBLISH_CONTINUE;
 }
 
 // Publishes an entry of the producer `p`. Returns whether it is stored.
 static bool publishes(uint64_t sequence) {
     struct broker_publish publish = {0};
     bool is_new = begins(&publish, sequence);
-    if (is_new) broker_part_dedup.stored(&dedup->part, &publish, RT_OK);
+    if (is_new) broker_part_dedup.on_append_done(&dedup->part, &publish, RT_OK);
     return is_new;
 }
 
@@ -87,10 +88,10 @@ static void wait_for_another(struct stage *stage) {
     struct broker_publish first = {0}, second = {0};
     deduplicates(stage, true);
     cr_expect(begins(&first, 100) && begins(&second, 101));
-    broker_part_dedup.stored(&dedup->part, &second, RT_EREFUSED);
+    broker_part_dedup.on_append_done(&dedup->part, &second, RT_EREFUSED);
     cr_expect(begins(&second, 101), "an entry that was never stored counts as a duplicate");
-    broker_part_dedup.stored(&dedup->part, &first, RT_OK);
-    broker_part_dedup.stored(&dedup->part, &second, RT_OK);
+    broker_part_dedup.on_append_done(&dedup->part, &first, RT_OK);
+    broker_part_dedup.on_append_done(&dedup->part, &second, RT_OK);
     cr_expect(!publishes(100) && !publishes(101) && publishes(102));
 }
 
@@ -107,7 +108,7 @@ static void replicate(struct stage *stage) {
     producer.name = RT_BYTES_LITERAL("pulsar.repl.west-->east");
     producer.is_replicator = true;
     deduplicates(stage, false);
-    broker_part_dedup.joined(&dedup->part, &producer);
+    broker_part_dedup.on_producer_added(&dedup->part, &producer);
     cr_expect(publishes(100));
     cr_expect(publishes(0), "the producer in the other cluster has begun again");
 }
@@ -127,7 +128,7 @@ static void replicator_arrives(struct stage *stage) {
     broker_admission_init(&stage->topic);
     stage->topic.name.is_persistent = true;
     stage_fail_cursors(1);
-    broker_part_dedup.arrives(&stage->topic, &replicator);
+    broker_part_dedup.before_producer_add(&stage->topic, &replicator);
 }
 
 static void admission_check(struct stage *stage) {
@@ -136,8 +137,9 @@ static void admission_check(struct stage *stage) {
                                         local = {.name = RT_BYTES_LITERAL("p")};
     struct broker_part *part = stage->topic.parts;
     dedup = rt_container_of(part, struct broker_dedup, part);
-    cr_expect(broker_part_dedup.admits(part, &local));
-    cr_expect_eq(broker_part_dedup.admits(part, &replicator), dedup->state == BROKER_DEDUP_ON);
+    cr_expect(broker_part_dedup.is_producer_ready(part, &local));
+    cr_expect_eq(broker_part_dedup.is_producer_ready(part, &replicator),
+                 dedup->state == BROKER_DEDUP_ON);
     cr_expect_eq(stage->topic.state, BROKER_TOPIC_READY);
 }
 
@@ -167,9 +169,9 @@ static void closes_after_failure(struct stage *stage) {
     uint64_t consumed = 0;
     (void)stage;
     dedup->state = BROKER_DEDUP_CLOSING;
-    cr_expect(!broker_part_dedup.admits(&dedup->part, &replicator));
+    cr_expect(!broker_part_dedup.is_producer_ready(&dedup->part, &replicator));
     dedup->state = BROKER_DEDUP_OPENING;
-    cr_expect(!broker_part_dedup.trims(&dedup->part, &consumed));
+    cr_expect(!broker_part_dedup.limit_trim(&dedup->part, &consumed));
 }
 
 // Its entries would be stored twice, or the positions of earlier ones be forgotten.

@@ -33,8 +33,8 @@ static void configure(struct stage *stage) {
     broker_admission_init(&stage->topic);
     HASH_ADD_KEYPTR(hh, stage->topics.items, stage->topic.full, strlen(stage->topic.full),
                     &stage->topic);
-    broker_part_migration.start(&stage->topics);
-    broker_part_migration.configure(&stage->topic);
+    broker_part_migration.on_loop_start(&stage->topics);
+    broker_part_migration.on_settings_change(&stage->topic);
 }
 
 static void end(struct stage *stage) {

@@ -12,8 +12,8 @@ struct compaction {
     uint64_t horizon;  // entries up to here were compacted
 };
 
-static bool compaction_reads(struct broker_part *part, const struct broker_subscription *by,
-                             struct managed_read *read, managed_read_done_fn *done) {
+static bool override_read(struct broker_part *part, const struct broker_subscription *by,
+                          struct managed_read *read, managed_read_done_fn *done) {
     const struct compaction *self = rt_container_of(part, struct compaction, part);
     uint64_t left[4];
     unsigned count = 0;
@@ -25,33 +25,33 @@ static bool compaction_reads(struct broker_part *part, const struct broker_subsc
     return true;
 }
 
-static bool compaction_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     const struct compaction *self = rt_container_of(part, struct compaction, part);
     if (self->horizon < *consumed) *consumed = self->horizon;
     return true;
 }
 
-static void compaction_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct compaction, part));
 }
 
 static const struct broker_part_kind compaction = {.name = "compaction",
-                                                   .end = compaction_end,
-                                                   .reads = compaction_reads,
-                                                   .trims = compaction_trims};
+                                                   .destroy = destroy,
+                                                   .override_read = override_read,
+                                                   .limit_trim = limit_trim};
 
 // ENTRY FILTER. It has a row in the table, but no state for each topic.
 
-static enum broker_sight filter_sees(struct broker_subscription *subscription,
-                                     const struct managed_entry *entry,
-                                     const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     (void)subscription;
     (void)entry;
     bool is_secret = rt_bytes_equal(facts->partition_key, RT_BYTES_LITERAL("secret"));
-    return is_secret ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    return is_secret ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
 
-static const struct broker_part_kind filter = {.name = "filter", .sees = filter_sees};
+static const struct broker_part_kind filter = {.name = "filter", .filter_entry = filter_entry};
 
 static const struct broker_part_kind *const table[] = {&filter, &compaction, NULL};
 
@@ -131,26 +131,28 @@ struct counter {
     unsigned begun, ended;
 };
 
-static enum broker_turn counter_publish(struct broker_part *part, struct broker_publish *publish,
-                                        struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     (void)publish;
     (void)entry;
     rt_container_of(part, struct counter, part)->begun++;
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
-static void counter_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     (void)publish;
     cr_expect_eq(err, RT_EREFUSED);
     rt_container_of(part, struct counter, part)->ended++;
 }
 
-static enum broker_turn censor_publish(struct broker_part *part, struct broker_publish *publish,
-                                       struct rt_bytes entry) {
+static enum broker_publish_decision censor_publish(struct broker_part *part,
+                                                   struct broker_publish *publish,
+                                                   struct rt_bytes entry) {
     (void)part;
     (void)entry;
     publish->refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, "Censored"};
-    return BROKER_TURN_REFUSED;
+    return BROKER_PUBLISH_REJECT;
 }
 
 static void censor_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
@@ -163,10 +165,14 @@ static void kept_end(struct broker_part *part) {
     (void)part;  // it is static
 }
 
-static const struct broker_part_kind counter_kind = {
-    .name = "counter", .end = kept_end, .publish = counter_publish, .stored = counter_stored};
-static const struct broker_part_kind censor_kind = {
-    .name = "censor", .end = kept_end, .publish = censor_publish, .stored = censor_stored};
+static const struct broker_part_kind counter_kind = {.name = "counter",
+                                                     .destroy = kept_end,
+                                                     .check_publish = check_publish,
+                                                     .on_append_done = on_append_done};
+static const struct broker_part_kind censor_kind = {.name = "censor",
+                                                    .destroy = kept_end,
+                                                    .check_publish = censor_publish,
+                                                    .on_append_done = censor_stored};
 static const struct broker_part_kind *const censored_table[] = {&counter_kind, &censor_kind, NULL};
 
 static struct counter counter;

@@ -28,14 +28,14 @@ static void load(struct stage *stage) {
     stage->topic.settings.adds_broker_times = stage->topic.settings.adds_indexes = true;
     stage->topic.name.is_persistent = true;
     rt_list_init(&stage->topic.waiting);
-    broker_part_entry_metadata.load(&stage->topic, false);
+    broker_part_entry_metadata.on_topic_load(&stage->topic, false);
 }
 
 static void publish(struct stage *stage) {
     uint8_t label[BROKER_ENTRY_HEADROOM];
     struct rt_writer fields = rt_writer_over(label, sizeof(label));
     struct broker_publish publish = {.stored = {.messages = 3}};
-    broker_part_entry_metadata.labels(stage->topic.parts, &publish, &fields);
+    broker_part_entry_metadata.add_entry_metadata(stage->topic.parts, &publish, &fields);
     stored = entry_of(stage, RT_BYTES(label, fields.written), "batch of three");
     stage_store(stage, stored);
 }
@@ -116,8 +116,8 @@ static int64_t offset_after_failures(struct stage *stage) {
         publishes[i] =
             (struct broker_publish){.topic = &stage->topic, .facts = &facts, .is_appended = true};
         for (unsigned failed = 0; i == 2 && failed < 2; failed++)
-            broker_part_offsets.stored(&offsets->part, &publishes[failed], RT_EUNREACHABLE);
-        broker_part_offsets.labels(&offsets->part, &publishes[i], &fields);
+            broker_part_offsets.on_append_done(&offsets->part, &publishes[failed], RT_EUNREACHABLE);
+        broker_part_offsets.add_entry_metadata(&offsets->part, &publishes[i], &fields);
     }
     broker_parts_end(&stage->topic);
     return publishes[2].offset;

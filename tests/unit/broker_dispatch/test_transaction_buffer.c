@@ -145,7 +145,7 @@ static void load_now(struct stage *stage) {
                                           rt_bytes_of(stage->property)};
     stage->info.info.properties = &property;
     stage->info.info.property_count = 1;
-    broker_part_transactions.load(&stage->topic, false);
+    broker_part_transactions.on_topic_load(&stage->topic, false);
 }
 
 Test(broker_transaction_buffer, aborted_messages_are_never_delivered) {
@@ -169,7 +169,7 @@ Test(broker_transaction_buffer, aborted_messages_are_never_delivered) {
 
 // The position from which the log is replayed moves on with each new ledger.
 static void roll_now(struct stage *stage) {
-    broker_part_transactions.rolled(&stage->topic);
+    broker_part_transactions.on_ledger_rollover(&stage->topic);
 }
 
 Test(broker_transaction_buffer, aborts_before_the_replayed_part_of_the_log_are_found) {
@@ -206,7 +206,7 @@ Test(broker_transaction_buffer, old_parts_of_the_log_are_read_beside_new_transac
 }
 
 static void look_after_now(struct stage *stage) {
-    broker_part_transactions.look_after(stage->topic.parts);
+    broker_part_transactions.on_periodic_check(stage->topic.parts);
 }
 
 Test(broker_transaction_buffer, committed_transactions_do_not_use_up_the_memory) {
@@ -266,7 +266,7 @@ static void reload_now(struct stage *stage) {
     stage->topic.held_from = 0;
     stage->info.info.properties = properties;
     stage->info.info.property_count = 2;
-    broker_part_transactions.load(&stage->topic, false);
+    broker_part_transactions.on_topic_load(&stage->topic, false);
 }
 
 Test(broker_transaction_buffer, transactions_end_on_a_terminated_topic) {

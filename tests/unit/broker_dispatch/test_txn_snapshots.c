@@ -292,11 +292,11 @@ static void load_now(struct stage *stage) {
     storage.context.records = (struct meta_records *)stage->topic.loop;
     stage->topics.storage = &storage;
     begin_now(stage);
-    broker_part_transactions.load(&stage->topic, false);
+    broker_part_transactions.on_topic_load(&stage->topic, false);
 }
 
 static void configure_now(struct stage *stage) {
-    broker_part_transactions.configure(&stage->topic);
+    broker_part_transactions.on_settings_change(&stage->topic);
 }
 
 // The subscription has acknowledged everything up to the message of the open transaction, and would
@@ -382,7 +382,7 @@ static void load_from_last(struct stage *stage) {
                                              RT_BYTES_LITERAL("7:4")};
     stage->info.info.properties = &start;
     stage->info.info.property_count = 1;
-    broker_part_transactions.load(&stage->topic, false);
+    broker_part_transactions.on_topic_load(&stage->topic, false);
 }
 
 // The end of a transaction makes a new snapshot due, which needs the former one, too.
@@ -412,7 +412,7 @@ Test(broker_txn_snapshots, snapshot_is_read_before_old_messages_are_delivered) {
 
 // The topic with snapshots may be one that closes, too.
 static void close_now(struct stage *stage) {
-    broker_part_transactions.close(stage->topic.parts, false);
+    broker_part_transactions.on_topic_close(stage->topic.parts, false);
     cr_expect_eq(stage->topic.holds, 0);
 }
 

@@ -19,7 +19,7 @@ static void start(struct stage *stage) {
     topic->settings.deletes_any_idle = true;
     rt_list_init(&topic->waiting);
     rt_list_init(&topic->producers);
-    broker_part_upkeep.start(&stage->topics);
+    broker_part_upkeep.on_loop_start(&stage->topics);
     broker_upkeep_pace(&stage->topics, &paces);
 }
 
@@ -133,7 +133,7 @@ Test(broker_upkeep, maintenance_round_slows_down_while_many_of_its_jobs_are_unde
 static void compaction_begin(struct stage *stage) {
     stage->topic.settings.compaction_bytes = 1;
     stage_fail_cursors(10);
-    broker_part_compaction.configure(&stage->topic);
+    broker_part_compaction.on_settings_change(&stage->topic);
 }
 
 // Only the cursor of compactions keeps the messages of a system topic.

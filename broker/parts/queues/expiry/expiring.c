@@ -37,7 +37,9 @@ static bool is_held(const struct broker_subscription *subscription, uint64_t ord
     for (; part->kind != &broker_part_expiry; part = part->next) {
         const struct broker_batch_acks *left =
             broker_acks_batch(broker_subscription_acks(subscription), ordinal);
-        if (part->kind->holds && part->kind->holds(part, subscription, ordinal, &left)) return true;
+        if (part->kind->is_entry_withheld &&
+            part->kind->is_entry_withheld(part, subscription, ordinal, &left))
+            return true;
     }
     return false;
 }
@@ -102,15 +104,16 @@ static bool follows_letter(const struct expiring *self, uint64_t ordinal) {
     return first && first < ordinal;
 }
 
-enum broker_sight expiring_see(struct expiring *self, const struct managed_entry *entry,
-                               const struct broker_entry_facts *facts, uint64_t deadline_ms) {
+enum broker_dispatch_decision expiring_see(struct expiring *self, const struct managed_entry *entry,
+                                           const struct broker_entry_facts *facts,
+                                           uint64_t deadline_ms) {
     uint64_t ordinal = entry->ordinal;
     if (deadline_ms != EXPIRY_NEVER) expiring_look_far(self);
-    if (queue_dead_letters_have(self->letters, ordinal)) return BROKER_SIGHT_SENT;
+    if (queue_dead_letters_have(self->letters, ordinal)) return BROKER_DISPATCH_SEND;
     if (!is_expired(self, ordinal, facts, deadline_ms, true))
-        return follows_letter(self, ordinal) ? BROKER_SIGHT_WAITS : BROKER_SIGHT_SENT;
-    if (is_held(self->subscription, ordinal)) return BROKER_SIGHT_SENT;
-    return entry_expire(self, ordinal) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+        return follows_letter(self, ordinal) ? BROKER_DISPATCH_WAIT : BROKER_DISPATCH_SEND;
+    if (is_held(self->subscription, ordinal)) return BROKER_DISPATCH_SEND;
+    return entry_expire(self, ordinal) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
 
 // An earlier owner may have made the first chunk a dead letter, which needs the others.

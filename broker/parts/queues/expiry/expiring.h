@@ -39,8 +39,9 @@ void expiring_restart(struct expiring *self);  // the subscription was reset
 
 // Judges an entry that is about to be sent. One that becomes a dead letter is let pass, and has to
 // be held (`holds` in part.h).
-enum broker_sight expiring_see(struct expiring *self, const struct managed_entry *entry,
-                               const struct broker_entry_facts *facts, uint64_t deadline_ms);
+enum broker_dispatch_decision expiring_see(struct expiring *self, const struct managed_entry *entry,
+                                           const struct broker_entry_facts *facts,
+                                           uint64_t deadline_ms);
 // `keeps_chunk` of the row.
 bool expiring_keeps_chunk(struct broker_subscription *subscription,
                           const struct broker_chunk_key *key, uint64_t ordinal);

@@ -61,7 +61,7 @@ static void subscription_configure(const struct expiry *self,
     expiring_configure(expiring, self->is_on);
 }
 
-static void expiry_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct expiry *self = expiry_of(topic);
     bool is_on = is_wanted(topic);
     if (!self && !is_on) return;
@@ -75,7 +75,7 @@ static void expiry_configure(struct broker_topic *topic) {
         subscription_configure(self, each);
 }
 
-static void expiry_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(rt_container_of(part, struct expiry, part));
 }
 
@@ -118,7 +118,7 @@ static struct rt_slice entry_stamp(struct rt_loop *loop, struct rt_slice entry,
     return stamped;
 }
 
-static struct rt_slice expiry_stamps(struct broker_part *part, struct broker_publish *publish,
+static struct rt_slice rewrite_entry(struct broker_part *part, struct broker_publish *publish,
                                      struct rt_slice entry) {
     struct expiry *self = rt_container_of(part, struct expiry, part);
     if (!self->is_on || publish->facts->is_marker) return rt_slice_hold(entry);
@@ -131,51 +131,53 @@ static struct rt_slice expiry_stamps(struct broker_part *part, struct broker_pub
 
 // SUBSCRIPTIONS
 
-static void expiry_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     const struct expiry *self = expiry_of(subscription->topic);
     if (self) subscription_configure(self, subscription);
 }
 
-static void expiry_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     (void)deletes;  // nothing is stored
     expiring_free(expiring_of(subscription));
 }
 
-static void expiry_frees(struct broker_part *part, struct broker_subscription *subscription) {
+static void before_subscription_free(struct broker_part *part,
+                                     struct broker_subscription *subscription) {
     (void)part;
     expiring_free(expiring_of(subscription));
 }
 
-static void expiry_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     struct expiring *expiring = expiring_of(subscription);
     if (expiring) expiring_restart(expiring);
 }
 
-static enum broker_sight expiry_sees(struct broker_subscription *subscription,
-                                     const struct managed_entry *entry,
-                                     const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     const struct expiry *self = expiry_of(subscription->topic);
-    if (!self) return BROKER_SIGHT_SENT;
+    if (!self) return BROKER_DISPATCH_SEND;
     struct expiring *expiring = expiring_of(subscription);
-    if (!expiring && (subscription->cursor || !self->is_on)) return BROKER_SIGHT_SENT;
+    if (!expiring && (subscription->cursor || !self->is_on)) return BROKER_DISPATCH_SEND;
     uint64_t deadline_ms = self->is_on ? expiry_deadline(facts) : EXPIRY_NEVER;
     if (expiring) return expiring_see(expiring, entry, facts, deadline_ms);
-    if (deadline_ms == EXPIRY_NEVER) return BROKER_SIGHT_SENT;
+    if (deadline_ms == EXPIRY_NEVER) return BROKER_DISPATCH_SEND;
     // A reader has a consumer. A fetch has none, and no subscription that could keep a note.
     if (subscription->consumer_count)
         return expiring_see(expiring_new(subscription), entry, facts, deadline_ms);
     bool is_late = deadline_ms <= broker_stats_now_ms(subscription->topic->topics);
-    return is_late ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    return is_late ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
 
-static bool expiry_holds(struct broker_part *part, const struct broker_subscription *subscription,
-                         uint64_t ordinal, const struct broker_batch_acks **left) {
+static bool is_entry_withheld(struct broker_part *part,
+                              const struct broker_subscription *subscription, uint64_t ordinal,
+                              const struct broker_batch_acks **left) {
     const struct expiring *expiring = expiring_of(subscription);
     (void)part, (void)left;
     return expiring && queue_dead_letters_have(expiring->letters, ordinal);
 }
 
-static void expiry_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     for (const struct broker_subscription *each = part->topic->subscriptions; each;
          each = each->hh.next) {
         const struct expiring *expiring = expiring_of(each);
@@ -185,17 +187,17 @@ static void expiry_woken(struct broker_part *part) {
 
 // REPORTING
 
-static bool expiry_explains(const struct broker_part *part,
-                            const struct broker_subscription *subscription,
-                            struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     const struct expiring *expiring = expiring_of(subscription);
     (void)part;
     return expiring && queue_dead_letters_explain(expiring->letters, why);
 }
 
-static void expiry_counts(const struct broker_part *part,
-                          const struct broker_subscription *subscription,
-                          struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     if (!subscription)
         return broker_figure_add(figures, BROKER_FIGURE_WRONG_TTL,
                                  rt_container_of(part, const struct expiry, part)->wrong);
@@ -208,18 +210,18 @@ static void expiry_counts(const struct broker_part *part,
 
 const struct broker_part_kind broker_part_expiry = {
     .name = "expiry",
-    .configure = expiry_configure,
-    .opened = expiry_opened,
-    .closes = expiry_closes,
-    .moved = expiry_moved,
-    .sees = expiry_sees,
-    .sees_compacted = true,
-    .end = expiry_end,
-    .stamps = expiry_stamps,
-    .woken = expiry_woken,
-    .holds = expiry_holds,
-    .keeps_chunk = expiring_keeps_chunk,
-    .frees = expiry_frees,
-    .explains = expiry_explains,
-    .counts = expiry_counts,
+    .on_settings_change = on_settings_change,
+    .on_subscription_open = on_subscription_open,
+    .before_subscription_close = before_subscription_close,
+    .on_cursor_reset = on_cursor_reset,
+    .filter_entry = filter_entry,
+    .filters_compacted = true,
+    .destroy = destroy,
+    .rewrite_entry = rewrite_entry,
+    .on_dispatch_wake = on_dispatch_wake,
+    .is_entry_withheld = is_entry_withheld,
+    .is_chunk_needed = expiring_keeps_chunk,
+    .before_subscription_free = before_subscription_free,
+    .get_blocked_reason = get_blocked_reason,
+    .add_stats = add_stats,
 };

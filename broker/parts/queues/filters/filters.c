@@ -58,7 +58,8 @@ static void sweeper_close(struct filter_subscription *self) {
     self->sweeper = NULL;
 }
 
-static void on_frees(struct broker_part *part, struct broker_subscription *subscription) {
+static void before_subscription_free(struct broker_part *part,
+                                     struct broker_subscription *subscription) {
     struct filter_subscription *self = filter_subscription_of(subscription);
     (void)part;
     if (!self) return;
@@ -73,17 +74,17 @@ static void on_frees(struct broker_part *part, struct broker_subscription *subsc
     rt_free(self);
 }
 
-static void on_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     (void)deletes;
     if (subscription->is_filtered) sweeper_close(filter_subscription_of(subscription));
 }
 
-static void on_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;
     rt_list_each (node, &topic_of(part)->subscriptions) sweeper_close(subscription_at(node));
 }
 
-static void on_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(topic_of(part));
 }
 
@@ -143,7 +144,7 @@ static void subscription_configure(struct broker_subscription *subscription) {
     rt_buf_fini(&identity);
 }
 
-static void on_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_subscription *subscription, *next;
     if (topic->state == BROKER_TOPIC_CLOSING) return;
     HASH_ITER (hh, topic->subscriptions, subscription, next) subscription_configure(subscription);
@@ -161,14 +162,14 @@ bool broker_filters_agree(struct broker_subscription *subscription,
     return agrees;
 }
 
-static void on_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     struct filter_subscription *self = filter_subscription_of(subscription);
     if (!self) return;
     filter_deliveries_rewind(self);
     if (self->sweeper) queue_sweeper_rewind(self->sweeper);
 }
 
-static void on_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     rt_list_each (node, &topic_of(part)->subscriptions) {
         struct queue_sweeper *sweeper = subscription_at(node)->sweeper;
         if (sweeper) queue_sweeper_wake(sweeper);
@@ -224,9 +225,9 @@ static const char *objection(const struct broker_subscription *subscription,
     return NULL;
 }
 
-static bool on_bars(const struct broker_subscription *subscription,
-                    const struct broker_consumer *consumer, enum broker_subscription_type type,
-                    struct broker_refusal *refusal) {
+static bool reject_consumer(const struct broker_subscription *subscription,
+                            const struct broker_consumer *consumer,
+                            enum broker_subscription_type type, struct broker_refusal *refusal) {
     struct rt_buf identity = {0};
     (void)filter_consumer_request(consumer, type, &identity);
     const char *why = objection(subscription, type, rt_buf_bytes(&identity));
@@ -235,7 +236,7 @@ static bool on_bars(const struct broker_subscription *subscription,
     return why != NULL;
 }
 
-static void on_welcomes(struct broker_consumer *consumer) {
+static void on_consumer_added(struct broker_consumer *consumer) {
     struct broker_subscription *subscription = consumer->subscription;
     struct rt_buf identity = {0};
     if (subscription->is_filtered)
@@ -245,7 +246,7 @@ static void on_welcomes(struct broker_consumer *consumer) {
     rt_buf_fini(&identity);
 }
 
-static void on_departs(struct broker_part *part, struct broker_consumer *consumer) {
+static void before_consumer_remove(struct broker_part *part, struct broker_consumer *consumer) {
     struct filter_subscription *self = filter_subscription_of(consumer->subscription);
     (void)part;
     if (self) filter_member_remove(self, consumer);
@@ -253,41 +254,42 @@ static void on_departs(struct broker_part *part, struct broker_consumer *consume
 
 // DISPATCH
 
-static bool on_waits(const struct broker_part *part,
-                     const struct broker_subscription *subscription) {
+static bool is_dispatch_paused(const struct broker_part *part,
+                               const struct broker_subscription *subscription) {
     (void)part;
     return subscription->is_filtered && filter_subscription_of(subscription)->storing;
 }
 
 // Rejected entries go here already, so that they need no permits and later rows never see them.
-static enum broker_sight on_sees(struct broker_subscription *subscription,
-                                 const struct managed_entry *entry,
-                                 const struct broker_entry_facts *facts) {
-    if (!subscription->is_filtered) return BROKER_SIGHT_SENT;
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
+    if (!subscription->is_filtered) return BROKER_DISPATCH_SEND;
     struct filter_subscription *self = filter_subscription_of(subscription);
-    if (!self->own.identity.size) return BROKER_SIGHT_SENT;
-    if (filter_has_to_yield(self, entry)) return BROKER_SIGHT_WAITS;
-    return filter_entry_is_rejected(self, entry, facts) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    if (!self->own.identity.size) return BROKER_DISPATCH_SEND;
+    if (filter_has_to_yield(self, entry)) return BROKER_DISPATCH_WAIT;
+    return filter_entry_is_rejected(self, entry, facts) ? BROKER_DISPATCH_SKIP
+                                                        : BROKER_DISPATCH_SEND;
 }
 
-static enum broker_sight on_accepts(struct broker_part *part,
-                                    struct broker_subscription *subscription,
-                                    const struct broker_delivery *delivery,
-                                    struct broker_consumer **consumer) {
+static enum broker_dispatch_decision select_consumer(struct broker_part *part,
+                                                     struct broker_subscription *subscription,
+                                                     const struct broker_delivery *delivery,
+                                                     struct broker_consumer **consumer) {
     (void)part;
     return filter_entry_accept(filter_subscription_of(subscription), delivery, consumer);
 }
 
-static const struct broker_batch_acks *on_cuts(struct broker_part *part,
-                                               struct broker_consumer *consumer,
-                                               struct broker_delivery *delivery) {
+static const struct broker_batch_acks *filter_batch(struct broker_part *part,
+                                                    struct broker_consumer *consumer,
+                                                    struct broker_delivery *delivery) {
     (void)part;
     return filter_entry_cut(filter_subscription_of(consumer->subscription),
                             filter_member_of(consumer), delivery);
 }
 
-static void on_feeds(struct broker_part *part, struct broker_subscription *subscription,
-                     uint64_t permits) {
+static void release_withheld(struct broker_part *part, struct broker_subscription *subscription,
+                             uint64_t permits) {
     (void)part;
     (void)permits;  // each group has its own
     if (subscription->is_filtered) filter_kept_feed(filter_subscription_of(subscription));
@@ -295,9 +297,9 @@ static void on_feeds(struct broker_part *part, struct broker_subscription *subsc
 
 // REPORTING
 
-static bool on_explains(const struct broker_part *part,
-                        const struct broker_subscription *subscription,
-                        struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     struct filter_subscription *self = filter_subscription_of(subscription);
     (void)part;
     if (!self) return false;
@@ -309,7 +311,7 @@ static bool on_explains(const struct broker_part *part,
     return true;
 }
 
-static void on_counts(const struct broker_part *part,
+static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
                       struct broker_figures *figures) {
     if (!subscription)
@@ -327,21 +329,22 @@ static void on_counts(const struct broker_part *part,
     broker_figure_add(figures, BROKER_FIGURE_FILTER_UNMATCHED, filter_kept_count(self).unmatched);
 }
 
-const struct broker_part_kind broker_part_filters = {.name = "filters",
-                                                     .configure = on_configure,
-                                                     .closes = on_closes,
-                                                     .moved = on_moved,
-                                                     .bars = on_bars,
-                                                     .welcomes = on_welcomes,
-                                                     .sees = on_sees,
-                                                     .close = on_close,
-                                                     .end = on_end,
-                                                     .waits = on_waits,
-                                                     .woken = on_woken,
-                                                     .accepts = on_accepts,
-                                                     .cuts = on_cuts,
-                                                     .departs = on_departs,
-                                                     .frees = on_frees,
-                                                     .feeds = on_feeds,
-                                                     .explains = on_explains,
-                                                     .counts = on_counts};
+const struct broker_part_kind broker_part_filters = {
+    .name = "filters",
+    .on_settings_change = on_settings_change,
+    .before_subscription_close = before_subscription_close,
+    .on_cursor_reset = on_cursor_reset,
+    .reject_consumer = reject_consumer,
+    .on_consumer_added = on_consumer_added,
+    .filter_entry = filter_entry,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .is_dispatch_paused = is_dispatch_paused,
+    .on_dispatch_wake = on_dispatch_wake,
+    .select_consumer = select_consumer,
+    .filter_batch = filter_batch,
+    .before_consumer_remove = before_consumer_remove,
+    .before_subscription_free = before_subscription_free,
+    .release_withheld = release_withheld,
+    .get_blocked_reason = get_blocked_reason,
+    .add_stats = add_stats};

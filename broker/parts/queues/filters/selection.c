@@ -12,10 +12,10 @@ static void rejection_note(struct filter_subscription *self, uint32_t messages, 
                     .subscription = self->subscription);
 }
 
-static enum broker_sight entry_drop(struct filter_subscription *self,
-                                    const struct filter_view *view, uint64_t ordinal) {
+static enum broker_dispatch_decision entry_drop(struct filter_subscription *self,
+                                                const struct filter_view *view, uint64_t ordinal) {
     rejection_note(self, filter_mask_size(view->unacked, view->count), ordinal);
-    return BROKER_SIGHT_SKIPPED;
+    return BROKER_DISPATCH_SKIP;
 }
 
 bool filter_entry_is_rejected(struct filter_subscription *self, const struct managed_entry *entry,
@@ -101,27 +101,27 @@ static void unwanted_drop(struct filter_subscription *self, const struct filter_
 
 // With Key_Shared all consumers have the same filter. Its last consumer may have left while the
 // entry was read.
-enum broker_sight filter_entry_accept(struct filter_subscription *self,
-                                      const struct broker_delivery *delivery,
-                                      struct broker_consumer **consumer) {
+enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *self,
+                                                  const struct broker_delivery *delivery,
+                                                  struct broker_consumer **consumer) {
     uint64_t ordinal = delivery->entry->ordinal;
     struct filter_group *group = *consumer ? filter_member_of(*consumer)->group : self->groups;
-    if (!group || filter_has_to_yield(self, delivery->entry)) return BROKER_SIGHT_WAITS;
+    if (!group || filter_has_to_yield(self, delivery->entry)) return BROKER_DISPATCH_WAIT;
     const struct filter_view view = filter_view_of(self, delivery);
     if (filter_seek_apply(self, group, &view, ordinal)) {
         filter_topic_wake_later(self->topic);
-        return BROKER_SIGHT_WAITS;
+        return BROKER_DISPATCH_WAIT;
     }
     if (!filter_mask_size(view.open, view.count)) return entry_drop(self, &view, ordinal);
     bool is_taken =
         interest_of(self, group, &view) == INTEREST && !has_to_queue(self, group, ordinal);
-    if (!is_taken && !filter_groups_judge(self, view.opened)) return BROKER_SIGHT_WAITS;
+    if (!is_taken && !filter_groups_judge(self, view.opened)) return BROKER_DISPATCH_WAIT;
     bool was_kept = filter_kept_remove(self, ordinal), is_of_interest = false;
-    if (is_taken) return BROKER_SIGHT_SENT;
+    if (is_taken) return BROKER_DISPATCH_SEND;
     struct broker_consumer *taker = taker_find(self, &view, ordinal, &is_of_interest);
     if (taker) {
         *consumer = taker;
-        return BROKER_SIGHT_SENT;
+        return BROKER_DISPATCH_SEND;
     }
     if (!is_of_interest && !self->keepers) return entry_drop(self, &view, ordinal);
     if (!was_kept) self->counts.rescheduled += filter_mask_size(view.open, view.count);
@@ -130,7 +130,7 @@ enum broker_sight filter_entry_accept(struct filter_subscription *self,
     if (ordinal &&
         filter_mask_size(view.ready, view.count) < filter_mask_size(view.open, view.count))
         unwanted_drop(self, &view, ordinal);
-    return BROKER_SIGHT_LATER;
+    return BROKER_DISPATCH_DEFER;
 }
 
 // QUESTIONS ABOUT AN ENTRY

@@ -11,8 +11,8 @@
 bool filter_entry_is_rejected(struct filter_subscription *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts);
 // The moment `accepts`.
-enum broker_sight filter_entry_accept(struct filter_subscription *self,
-                                      const struct broker_delivery *delivery,
-                                      struct broker_consumer **consumer);
+enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *self,
+                                                  const struct broker_delivery *delivery,
+                                                  struct broker_consumer **consumer);
 
 #endif

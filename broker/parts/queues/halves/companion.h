@@ -107,8 +107,9 @@ void companion_verdict_finish(struct broker_halves *self, struct broker_half_ver
                               rt_err err);
 
 // REQUESTS of clients and operators (requests.c)
-enum broker_turn companion_publish(struct broker_part *part, struct broker_publish *publish,
-                                   struct rt_bytes entry);
+enum broker_publish_decision companion_publish(struct broker_part *part,
+                                               struct broker_publish *publish,
+                                               struct rt_bytes entry);
 struct rt_slice companion_stamps(struct broker_part *part, struct broker_publish *publish,
                                  struct rt_slice entry);
 void companion_stored(struct broker_part *part, struct broker_publish *publish, rt_err err);

@@ -61,7 +61,7 @@ static void settings_read(struct broker_halves *self) {
         .hashing = is_murmur ? CLIENT_HASH_MURMUR3 : CLIENT_HASH_JAVA};
 }
 
-static void halves_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_halves *self = broker_halves_of(topic);
     if (!self) return;
     settings_read(self);
@@ -103,7 +103,7 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
     if (gap.count) report->add(report, &gap);
 }
 
-static void halves_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;
     if (!broker_name_is_companion(&topic->name) || managed_ledger_is_shadow(topic->log)) return;
     struct broker_halves *self = RT_NEW(struct broker_halves);
@@ -127,7 +127,7 @@ static void on_cursor_closed(struct rt_task *task) {
     broker_topic_drop(rt_container_of(task, struct broker_halves, closed)->part.topic);
 }
 
-static void halves_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_halves *self = companion_of_part(part);
     struct managed_cursor *cursor = self->cursor;
     size_t unfinished = half_table_unfinished(&self->table);
@@ -148,7 +148,7 @@ static void halves_close(struct broker_part *part, bool deletes) {
         managed_cursor_close(cursor, &self->closed);
 }
 
-static void halves_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_halves *self = companion_of_part(part);
     assert(rt_list_is_empty(&self->appends) && !self->copying);
     rt_flush_forget(part->topic->loop, &self->flush);
@@ -160,13 +160,13 @@ static void halves_end(struct broker_part *part) {
 
 // KEEPING ENTRIES
 
-static bool halves_uses(const struct broker_part *part) {
+static bool is_in_use(const struct broker_part *part) {
     const struct broker_halves *self = companion_of_part(part);
     return half_table_unfinished(&self->table) || self->waiting_letters.count ||
            self->letters.count;
 }
 
-static bool halves_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     const struct broker_halves *self = companion_of_part(part);
     if (!self->is_serving) return false;
     uint64_t settled = managed_cursor_acks(self->cursor)->done;
@@ -175,7 +175,7 @@ static bool halves_trims(struct broker_part *part, uint64_t *consumed) {
 }
 
 // A subscription that was reset, or that a crash has left behind, would keep settled records.
-static void halves_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct broker_halves *self = companion_of_part(part);
     if (!self->is_serving) return;
     for (struct broker_subscription *subscription = part->topic->subscriptions; subscription;
@@ -197,9 +197,9 @@ static void truncation_refuse(struct rt_task *task) {
 }
 
 // A truncation would remove messages that have not reached their topic.
-static bool halves_saves(struct broker_part *part, struct managed_op *op,
-                         managed_op_done_fn *done) {
-    if (!halves_uses(part)) return false;
+static bool save_before_truncate(struct broker_part *part, struct managed_op *op,
+                                 managed_op_done_fn *done) {
+    if (!is_in_use(part)) return false;
     struct truncation_refusal *refusal = RT_NEW(struct truncation_refusal);
     *refusal = (struct truncation_refusal){.op = op, .done = done};
     rt_task_init(&refusal->task, truncation_refuse, "broker.halves_kept");
@@ -209,8 +209,9 @@ static bool halves_saves(struct broker_part *part, struct managed_op *op,
 
 // CLIENTS
 
-static bool halves_refuses(const struct broker_topic *topic, const struct broker_producer *producer,
-                           struct broker_refusal *refusal) {
+static bool reject_producer(const struct broker_topic *topic,
+                            const struct broker_producer *producer,
+                            struct broker_refusal *refusal) {
     enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
     const char *why = NULL;
     if (role == BROKER_HALF_INVALID)
@@ -224,32 +225,32 @@ static bool halves_refuses(const struct broker_topic *topic, const struct broker
     return why != NULL;
 }
 
-static void halves_welcomes(struct broker_consumer *consumer) {
+static void on_consumer_added(struct broker_consumer *consumer) {
     struct broker_halves *self = broker_halves_of(consumer->subscription->topic);
     if (self) companion_changed(self);
 }
 
-static enum broker_sight halves_sees(struct broker_subscription *subscription,
-                                     const struct managed_entry *entry,
-                                     const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     const struct broker_halves *self = companion_of(subscription->topic);
     struct half_record record;
-    if (!self) return BROKER_SIGHT_SENT;
-    if (!self->is_serving) return BROKER_SIGHT_WAITS;
+    if (!self) return BROKER_DISPATCH_SEND;
+    if (!self->is_serving) return BROKER_DISPATCH_WAIT;
     if (strcmp(subscription->name, BROKER_HALF_CHECKS) != 0 || !half_record_read(facts, &record) ||
         record.kind != HALF_RECORD_CHECK)
-        return BROKER_SIGHT_SKIPPED;
+        return BROKER_DISPATCH_SKIP;
     const struct half_item *item = half_items_find(&self->table.items, record.key);
-    if (item && item->stores_copy && entry->ordinal > item->message) return BROKER_SIGHT_WAITS;
+    if (item && item->stores_copy && entry->ordinal > item->message) return BROKER_DISPATCH_WAIT;
     bool is_current = item && item->state == HALF_OPEN && item->message == entry->ordinal;
-    return is_current ? BROKER_SIGHT_SENT : BROKER_SIGHT_SKIPPED;
+    return is_current ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
 }
 
 // FIGURES
 
-static bool halves_explains(const struct broker_part *part,
-                            const struct broker_subscription *subscription,
-                            struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     const struct broker_halves_summary summary = broker_halves_summary(companion_of_part(part));
     (void)subscription;
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVE_STUCK,
@@ -258,9 +259,9 @@ static bool halves_explains(const struct broker_part *part,
     return summary.trouble[0] != '\0';
 }
 
-static void halves_counts(const struct broker_part *part,
-                          const struct broker_subscription *subscription,
-                          struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     const struct broker_halves *self = companion_of_part(part);
     if (subscription) return;
     const struct broker_halves_summary summary = broker_halves_summary(self);
@@ -283,20 +284,20 @@ static void halves_counts(const struct broker_part *part,
 const struct broker_part_kind broker_part_halves = {
     .name = "halves",
     .cursor = HALF_CURSOR,
-    .load = halves_load,
-    .configure = halves_configure,
-    .refuses = halves_refuses,
-    .welcomes = halves_welcomes,
-    .sees = halves_sees,
-    .close = halves_close,
-    .end = halves_end,
-    .uses = halves_uses,
-    .look_after = halves_look_after,
-    .trims = halves_trims,
-    .saves = halves_saves,
-    .publish = companion_publish,
-    .stamps = companion_stamps,
-    .stored = companion_stored,
-    .explains = halves_explains,
-    .counts = halves_counts,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .reject_producer = reject_producer,
+    .on_consumer_added = on_consumer_added,
+    .filter_entry = filter_entry,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .is_in_use = is_in_use,
+    .on_periodic_check = on_periodic_check,
+    .limit_trim = limit_trim,
+    .save_before_truncate = save_before_truncate,
+    .check_publish = companion_publish,
+    .rewrite_entry = companion_stamps,
+    .on_append_done = companion_stored,
+    .get_blocked_reason = get_blocked_reason,
+    .add_stats = add_stats,
 };

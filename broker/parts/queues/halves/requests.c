@@ -56,36 +56,37 @@ static void faults_report(struct broker_halves *self, const struct half_message 
                     (const char *)producer.data);
 }
 
-enum broker_turn companion_publish(struct broker_part *part, struct broker_publish *publish,
-                                   struct rt_bytes entry) {
+enum broker_publish_decision companion_publish(struct broker_part *part,
+                                               struct broker_publish *publish,
+                                               struct rt_bytes entry) {
     struct broker_halves *self = companion_of_part(part);
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
     struct half_append wanted = {.publish = publish};
     (void)entry;
-    if (is_refused(publish)) return BROKER_TURN_REFUSED;
-    if (!self->is_serving) return BROKER_TURN_WAITS;  // until the topic closes
+    if (is_refused(publish)) return BROKER_PUBLISH_REJECT;
+    if (!self->is_serving) return BROKER_PUBLISH_WAIT;  // until the topic closes
     if (publish->facts->is_marker) {
         wanted.record.kind = HALF_RECORD_REPEAT;
         wanted.keeps_entry = true;
         (void)companion_append_begin(self, &wanted);
-        return BROKER_TURN_GOES_ON;
+        return BROKER_PUBLISH_CONTINUE;
     }
     half_message_read(publish->facts, &message);
     enum half_judgement judgement =
         companion_judge(self, &message, companion_now_ms(self), &wanted.record);
     switch (judgement) {
     case HALF_STORE: break;
-    case HALF_DUPLICATE: self->counts.duplicates++; return BROKER_TURN_DUPLICATE;
+    case HALF_DUPLICATE: self->counts.duplicates++; return BROKER_PUBLISH_DUPLICATE;
     case HALF_LOSES:
         conflict_report(self, &message, publish->producer->name);
-        return BROKER_TURN_DUPLICATE;
+        return BROKER_PUBLISH_DUPLICATE;
     case HALF_WAITS:
-    case HALF_FULL: self->has_waiters = true; return BROKER_TURN_WAITS;
+    case HALF_FULL: self->has_waiters = true; return BROKER_PUBLISH_WAIT;
     }
     faults_report(self, &message, publish->producer->name);
     wanted.fault = message.fault;
     (void)companion_append_begin(self, &wanted);
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 static struct half_append *append_of(struct rt_list *node) {

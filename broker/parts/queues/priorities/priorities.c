@@ -53,7 +53,7 @@ uint32_t broker_priorities_fairness(const struct broker_subscription *subscripti
     return ranking ? ranking->fairness : 0;
 }
 
-static void priorities_ranks(struct broker_part *part, struct broker_subscription *subscription) {
+static void order_by_priority(struct broker_part *part, struct broker_subscription *subscription) {
     struct priority_ranking *ranking = ranking_of(subscription);
     if (!self_of(part)->is_on || subscription->is_system || subscription->is_mirror) return;
     if (!ranking) {
@@ -66,8 +66,8 @@ static void priorities_ranks(struct broker_part *part, struct broker_subscriptio
 }
 
 // NOLINTBEGIN(readability-non-const-parameter): the table of parts gives the type
-static void priorities_attempts(struct broker_part *part, struct broker_consumer *consumer,
-                                uint64_t ordinal, uint32_t *count) {
+static void set_redelivery_count(struct broker_part *part, struct broker_consumer *consumer,
+                                 uint64_t ordinal, uint32_t *count) {
     struct priority_ranking *ranking = ranking_of(consumer->subscription);
     (void)part;
     (void)count;
@@ -75,7 +75,8 @@ static void priorities_attempts(struct broker_part *part, struct broker_consumer
 }
 // NOLINTEND(readability-non-const-parameter)
 
-static void priorities_frees(struct broker_part *part, struct broker_subscription *subscription) {
+static void before_subscription_free(struct broker_part *part,
+                                     struct broker_subscription *subscription) {
     struct priority_ranking *ranking = ranking_of(subscription);
     (void)part;
     if (!ranking) return;
@@ -142,12 +143,12 @@ static void switch_off(struct priorities *self) {
     priority_index_close(&self->index);
     HASH_ITER (hh, self->part.topic->subscriptions, subscription, next) {
         bool is_ranked = ranking_of(subscription) && subscription->type == BROKER_SUB_SHARED;
-        priorities_frees(&self->part, subscription);
+        before_subscription_free(&self->part, subscription);
         if (is_ranked) broker_subscription_disconnect(subscription);
     }
 }
 
-static void priorities_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct priorities *self = priorities_of(topic);
     if (!topic->name.is_persistent || topic->state == BROKER_TOPIC_CLOSING) return;
     if (self && (!is_wanted(topic) ||
@@ -157,19 +158,19 @@ static void priorities_configure(struct broker_topic *topic) {
     priority_index_delete(topic);
 }
 
-static void priorities_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     if (!self_of(part)->is_on) return;
     priority_index_trim(&self_of(part)->index);
     priority_index_complete(&self_of(part)->index);
 }
 
-static void priorities_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;  // side logs are deleted with their topic
     self_of(part)->is_on = false;
     priority_index_close(&self_of(part)->index);
 }
 
-static void priorities_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(self_of(part));
 }
 
@@ -180,13 +181,14 @@ struct publish_note {
     uint16_t width;  // of the index at the time; 0: priorities were off
 };
 
-static enum broker_turn priorities_publish(struct broker_part *part, struct broker_publish *publish,
-                                           struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct priority_index *index = &self_of(part)->index;
     struct publish_note *note = broker_publish_note(part, publish);
     uint64_t wrong = index->wrong;
     (void)entry;
-    if (!self_of(part)->is_on) return BROKER_TURN_GOES_ON;
+    if (!self_of(part)->is_on) return BROKER_PUBLISH_CONTINUE;
     note->label = (uint16_t)priority_label_of(publish->facts, index->scale, &index->wrong);
     note->width = (uint16_t)priority_levels_width(&index->levels);
     if (!wrong && index->wrong)
@@ -194,11 +196,10 @@ static enum broker_turn priorities_publish(struct broker_part *part, struct brok
                     "the priority of a message is no number, so it gets the default; later ones "
                     "are only counted topic=%s",
                     part->topic->full);
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
-static void priorities_stored(struct broker_part *part, struct broker_publish *publish,
-                              rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     const struct publish_note *note = broker_publish_note(part, publish);
     if (err || !self_of(part)->is_on) return;
     bool is_known = note->width == priority_levels_width(&self_of(part)->index.levels);
@@ -254,9 +255,9 @@ static enum broker_block unranked_reason(const struct broker_topic *topic, uint6
 }
 
 // The oldest open entry keeps all later ledgers, so operators need to know if it starves.
-static bool priorities_explains(const struct broker_part *part,
-                                const struct broker_subscription *subscription,
-                                struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     const struct broker_topic *topic = part->topic;
     struct priorities *self = priorities_of(topic);
     const struct priority_ranking *ranking = ranking_of(subscription);
@@ -277,9 +278,9 @@ static bool priorities_explains(const struct broker_part *part,
     return true;
 }
 
-static void priorities_counts(const struct broker_part *part,
-                              const struct broker_subscription *subscription,
-                              struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     const struct priorities *self = priorities_of(part->topic);
     if (!self || subscription) return;
     broker_figure_add(figures, BROKER_FIGURE_WRONG_PRIORITIES, self->index.wrong);
@@ -289,17 +290,17 @@ static void priorities_counts(const struct broker_part *part,
 const struct broker_part_kind broker_part_priorities = {
     .name = "priorities",
     .publish_bytes = sizeof(struct publish_note),
-    .configure = priorities_configure,
-    .opened = priorities_extend,
-    .moved = priorities_extend,
-    .close = priorities_close,
-    .end = priorities_end,
-    .look_after = priorities_look_after,
-    .publish = priorities_publish,
-    .stored = priorities_stored,
-    .attempts = priorities_attempts,
-    .frees = priorities_frees,
-    .ranks = priorities_ranks,
-    .explains = priorities_explains,
-    .counts = priorities_counts,
+    .on_settings_change = on_settings_change,
+    .on_subscription_open = priorities_extend,
+    .on_cursor_reset = priorities_extend,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .check_publish = check_publish,
+    .on_append_done = on_append_done,
+    .set_redelivery_count = set_redelivery_count,
+    .before_subscription_free = before_subscription_free,
+    .order_by_priority = order_by_priority,
+    .get_blocked_reason = get_blocked_reason,
+    .add_stats = add_stats,
 };

@@ -199,8 +199,8 @@ static bool is_asked_for(struct walk *self, const struct managed_entry *entry) {
 static bool is_hidden(struct walk *self, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     return facts->is_marker ||
-           (facts->has_txn &&
-            broker_part_transactions.sees(holder_of(self), entry, facts) != BROKER_SIGHT_SENT);
+           (facts->has_txn && broker_part_transactions.filter_entry(holder_of(self), entry,
+                                                                    facts) != BROKER_DISPATCH_SEND);
 }
 
 static void entry_consider(struct walk *self, const struct managed_entry *entry) {

@@ -82,24 +82,24 @@ static void subscription_configure(struct broker_subscription *subscription) {
 
 // LIFE
 
-static void retries_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) subscription_configure(subscription);
 }
 
-static void retries_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     if (!broker_subscription_is_reserved(subscription->topic->topics,
                                          rt_bytes_of(subscription->name)))
         subscription_configure(subscription);
 }
 
-static void retries_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct retrying *self = retrying_of(subscription);
     (void)deletes;  // the row `side_logs` deletes the log
     if (self) retrying_free(self, false);
 }
 
-static void retries_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     struct retrying *self = retrying_of(subscription);
     if (!self) return;
     retry_suspects_fini(self);
@@ -109,13 +109,13 @@ static void retries_moved(struct broker_subscription *subscription) {
     retry_failures_init(self);
 }
 
-static void retries_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(part);
 }
 
 // ENTRIES THAT COME BACK
 
-static void retries_departs(struct broker_part *part, struct broker_consumer *consumer) {
+static void before_consumer_remove(struct broker_part *part, struct broker_consumer *consumer) {
     struct retrying *self = retrying_of(consumer->subscription);
     (void)part;
     if (self) retry_suspects_depart(self, consumer);
@@ -144,7 +144,7 @@ static bool cause_of(struct retrying *self, const struct broker_returned *return
     }
 }
 
-static bool retries_returned(struct broker_part *part, const struct broker_returned *returned) {
+static bool intercept_redelivery(struct broker_part *part, const struct broker_returned *returned) {
     struct retrying *self = retrying_of(returned->subscription);
     enum retry_cause cause = RETRY_REFUSED;
     (void)part;
@@ -158,8 +158,8 @@ static bool retries_returned(struct broker_part *part, const struct broker_retur
 
 // DISPATCH
 
-static bool retries_waits(const struct broker_part *part,
-                          const struct broker_subscription *subscription) {
+static bool is_dispatch_paused(const struct broker_part *part,
+                               const struct broker_subscription *subscription) {
     struct retrying *self = retrying_of(subscription);
     (void)part;
     if (!self) return false;
@@ -167,34 +167,36 @@ static bool retries_waits(const struct broker_part *part,
     return !self->store.is_ready;
 }
 
-static uint64_t retries_next(struct broker_part *part,
-                             const struct broker_subscription *subscription, uint64_t from) {
+static uint64_t next_deliverable(struct broker_part *part,
+                                 const struct broker_subscription *subscription, uint64_t from) {
     const struct retrying *self = retrying_of(subscription);
     (void)part;
     if (!self || retrying_keeps_order(self)) return from;
     return broker_ordinal_set_next_free(&self->table.kept, from);
 }
 
-static enum broker_sight retries_sees(struct broker_subscription *subscription,
-                                      const struct managed_entry *entry,
-                                      const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     struct retrying *self = subscription->notes ? shared_retrying_of(subscription) : NULL;
-    if (!self) return BROKER_SIGHT_SENT;
+    if (!self) return BROKER_DISPATCH_SEND;
     struct retry_item *item = retry_table_find(&self->table, entry->ordinal);
-    if (!item) return BROKER_SIGHT_SENT;
+    if (!item) return BROKER_DISPATCH_SEND;
     if (subscription->type == BROKER_SUB_KEY_SHARED)
         item->slot = (uint16_t)broker_keys_slot(&subscription->keys, broker_entry_hash(facts));
     if (broker_ordinal_set_has(&self->table.kept, entry->ordinal)) {
         if (retrying_keeps_order(self))
             broker_keys_pause(&subscription->keys, item->slot, entry->ordinal);
-        return BROKER_SIGHT_SENT;
+        return BROKER_DISPATCH_SEND;
     }
     bool is_tried = item->is_suspect && self->settings.suspect_timeout_ms;
-    return !is_tried || retry_suspects_admit(self, item) ? BROKER_SIGHT_SENT : BROKER_SIGHT_LATER;
+    return !is_tried || retry_suspects_admit(self, item) ? BROKER_DISPATCH_SEND
+                                                         : BROKER_DISPATCH_DEFER;
 }
 
-static bool retries_holds(struct broker_part *part, const struct broker_subscription *subscription,
-                          uint64_t ordinal, const struct broker_batch_acks **left) {
+static bool is_entry_withheld(struct broker_part *part,
+                              const struct broker_subscription *subscription, uint64_t ordinal,
+                              const struct broker_batch_acks **left) {
     const struct retrying *self = shared_retrying_of(subscription);
     (void)part;
     (void)left;
@@ -203,8 +205,8 @@ static bool retries_holds(struct broker_part *part, const struct broker_subscrip
 }
 
 // With Key_Shared, later entries of the key wait until the consumer has answered the retry.
-static void retries_attempts(struct broker_part *part, struct broker_consumer *consumer,
-                             uint64_t ordinal, uint32_t *count) {
+static void set_redelivery_count(struct broker_part *part, struct broker_consumer *consumer,
+                                 uint64_t ordinal, uint32_t *count) {
     struct broker_subscription *subscription = consumer->subscription;
     struct retrying *self = retrying_of(subscription);
     const struct retry_item *item = self ? retry_table_find(&self->table, ordinal) : NULL;
@@ -232,9 +234,9 @@ static uint64_t next_due_ms(struct retrying *self) {
     return at_ms == UINT64_MAX ? 0 : at_ms;
 }
 
-static bool retries_explains(const struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     struct retrying *self = retrying_of(subscription);
     (void)part;
     if (!self) return false;
@@ -249,9 +251,9 @@ static bool retries_explains(const struct broker_part *part,
     return true;
 }
 
-static void retries_counts(const struct broker_part *part,
-                           const struct broker_subscription *subscription,
-                           struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     struct retrying *self = subscription ? retrying_of(subscription) : NULL;
     (void)part;
     if (!self) return;
@@ -311,18 +313,18 @@ bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ord
 
 const struct broker_part_kind broker_part_retries = {
     .name = "retries",
-    .configure = retries_configure,
-    .opened = retries_opened,
-    .closes = retries_closes,
-    .moved = retries_moved,
-    .sees = retries_sees,
-    .end = retries_end,
-    .waits = retries_waits,
-    .next = retries_next,
-    .holds = retries_holds,
-    .departs = retries_departs,
-    .returned = retries_returned,
-    .attempts = retries_attempts,
-    .explains = retries_explains,
-    .counts = retries_counts,
+    .on_settings_change = on_settings_change,
+    .on_subscription_open = on_subscription_open,
+    .before_subscription_close = before_subscription_close,
+    .on_cursor_reset = on_cursor_reset,
+    .filter_entry = filter_entry,
+    .destroy = destroy,
+    .is_dispatch_paused = is_dispatch_paused,
+    .next_deliverable = next_deliverable,
+    .is_entry_withheld = is_entry_withheld,
+    .before_consumer_remove = before_consumer_remove,
+    .intercept_redelivery = intercept_redelivery,
+    .set_redelivery_count = set_redelivery_count,
+    .get_blocked_reason = get_blocked_reason,
+    .add_stats = add_stats,
 };

@@ -38,12 +38,13 @@ bool broker_sent_back_is_for_other(const struct broker_subscription *subscriptio
 }
 
 // The compactor skips it, too: it must not replace a newer message of its key.
-static enum broker_sight sent_back_sees(struct broker_subscription *subscription,
-                                        const struct managed_entry *entry,
-                                        const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     (void)entry;
-    return broker_sent_back_is_for_other(subscription, facts) ? BROKER_SIGHT_SKIPPED
-                                                              : BROKER_SIGHT_SENT;
+    return broker_sent_back_is_for_other(subscription, facts) ? BROKER_DISPATCH_SKIP
+                                                              : BROKER_DISPATCH_SEND;
 }
 
-const struct broker_part_kind broker_part_sent_back = {.name = "sent_back", .sees = sent_back_sees};
+const struct broker_part_kind broker_part_sent_back = {.name = "sent_back",
+                                                       .filter_entry = filter_entry};

@@ -272,7 +272,7 @@ static void binding_changed(struct binding *binding) {
 
 // LIFE
 
-static void scheduled_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;
     if (!broker_name_holds_delays(&topic->name) || managed_ledger_is_shadow(topic->log)) return;
     struct scheduled *self = RT_NEW(struct scheduled);
@@ -289,7 +289,7 @@ static void scheduled_load(struct broker_topic *topic, bool has_cursor) {
     queue_companion_enlist(topic);
 }
 
-static void scheduled_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct scheduled *self = scheduled_of(topic);
     if (!self) return;
     if (!self->delaying) self->delaying = broker_delaying_take_over(topic, &self->taker);
@@ -297,7 +297,7 @@ static void scheduled_configure(struct broker_topic *topic) {
     run_later(self);
 }
 
-static void scheduled_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     struct scheduled *self = scheduled_of_part(part);
     if (self->sweeper)
         queue_sweeper_wake(self->sweeper);
@@ -311,7 +311,7 @@ static struct scheduled *scheduled_behind(const struct broker_subscription *subs
     return self && subscription_of(self) == subscription ? self : NULL;
 }
 
-static void scheduled_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     struct scheduled *self = scheduled_behind(subscription);
     if (!self) return;
     moving_end(self);
@@ -319,7 +319,7 @@ static void scheduled_moved(struct broker_subscription *subscription) {
 }
 
 // A new subscription would move the messages again that are not trimmed yet.
-static void scheduled_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct scheduled *self = scheduled_behind(subscription);
     if (!self) return;
     moving_end(self);
@@ -327,7 +327,7 @@ static void scheduled_closes(struct broker_subscription *subscription, bool dele
     run_later(self);
 }
 
-static void scheduled_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct scheduled *self = scheduled_of_part(part);
     (void)deletes;
     moving_end(self);
@@ -336,7 +336,7 @@ static void scheduled_close(struct broker_part *part, bool deletes) {
     rt_timer_cancel(&self->poll);
 }
 
-static void scheduled_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct scheduled *self = scheduled_of_part(part);
     rt_flush_forget(part->topic->loop, &self->flush);
     binding_fini(&self->binding);
@@ -345,9 +345,9 @@ static void scheduled_end(struct broker_part *part) {
 
 // WHAT THE CORE ASKS
 
-static bool scheduled_refuses(const struct broker_topic *topic,
-                              const struct broker_producer *producer,
-                              struct broker_refusal *refusal) {
+static bool reject_producer(const struct broker_topic *topic,
+                            const struct broker_producer *producer,
+                            struct broker_refusal *refusal) {
     const struct scheduled *self = scheduled_of(topic);
     if (!self || producer->is_replicator || self->binding.state < BINDING_MISSING) return false;
     *refusal = (struct broker_refusal){BROKER_REASON_NO_TOPIC,
@@ -356,18 +356,18 @@ static bool scheduled_refuses(const struct broker_topic *topic,
 }
 
 // The subscription keeps each message, also at a broker that does not know companions.
-static bool scheduled_admits(struct broker_part *part, const struct broker_producer *producer) {
+static bool is_producer_ready(struct broker_part *part, const struct broker_producer *producer) {
     const struct scheduled *self = scheduled_of_part(part);
     return producer->is_replicator ||
            (self->binding.state == BINDING_BOUND && subscription_of(self));
 }
 
-static bool scheduled_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     if (!subscription_of(scheduled_of_part(part))) *consumed = 0;
     return true;
 }
 
-static bool scheduled_explains(const struct broker_part *part,
+static bool get_blocked_reason(const struct broker_part *part,
                                const struct broker_subscription *subscription,
                                struct broker_blocked_reason *why) {
     const struct scheduled *self = scheduled_of_part(part);
@@ -377,9 +377,9 @@ static bool scheduled_explains(const struct broker_part *part,
     return subscription == subscription_of(self) && *why->detail;
 }
 
-static void scheduled_counts(const struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     const struct scheduled *self = scheduled_of_part(part);
     if (subscription) return;
     const uint64_t waiting = broker_scheduled_count(part->topic);
@@ -390,16 +390,16 @@ static void scheduled_counts(const struct broker_part *part,
 
 const struct broker_part_kind broker_part_scheduled = {
     .name = "scheduled",
-    .load = scheduled_load,
-    .configure = scheduled_configure,
-    .refuses = scheduled_refuses,
-    .closes = scheduled_closes,
-    .moved = scheduled_moved,
-    .close = scheduled_close,
-    .end = scheduled_end,
-    .trims = scheduled_trims,
-    .admits = scheduled_admits,
-    .woken = scheduled_woken,
-    .explains = scheduled_explains,
-    .counts = scheduled_counts,
+    .on_topic_load = on_topic_load,
+    .on_settings_change = on_settings_change,
+    .reject_producer = reject_producer,
+    .before_subscription_close = before_subscription_close,
+    .on_cursor_reset = on_cursor_reset,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .limit_trim = limit_trim,
+    .is_producer_ready = is_producer_ready,
+    .on_dispatch_wake = on_dispatch_wake,
+    .get_blocked_reason = get_blocked_reason,
+    .add_stats = add_stats,
 };

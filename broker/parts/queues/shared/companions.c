@@ -190,7 +190,7 @@ static void on_client(struct replication_remote_user *user) {
     (void)user;  // the next lookup takes the current client
 }
 
-static void watch_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct watch *self = rt_container_of(common, struct watch, common);
     self->is_stopped = true;
     broker_topics_hold(common->topics);
@@ -207,7 +207,8 @@ static void watch_stop(struct broker_common *common) {
 }
 
 void queue_companions_watch(struct broker_topics *topics, unsigned shard, unsigned shard_count) {
-    static const struct broker_part_kind kind = {.name = "half_topics", .stop = watch_stop};
+    static const struct broker_part_kind kind = {.name = "half_topics",
+                                                 .on_loop_stop = on_loop_stop};
     if (broker_common_of(topics, &kind)) return;
     struct watch *self = RT_NEW(struct watch);
     broker_common_add(topics, &self->common, &kind);

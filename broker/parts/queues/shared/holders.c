@@ -69,7 +69,8 @@ bool queue_holder_is_needed(const struct broker_subscription *subscription) {
 
 // MOMENTS
 
-static void holders_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+static void before_producer_add(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_LETTERS ".");
     struct rt_bytes name = holder_name_of(producer);
     if (!name.size || !rt_bytes_starts_with(producer->name, prefix)) return;
@@ -93,7 +94,7 @@ static void route_note(const struct broker_topic *topic) {
 }
 
 // Other clusters get the letters, and would not keep them without the subscription.
-static void holders_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     route_note(topic);
     struct broker_subscription *each = topic->settings.replicates ? topic->subscriptions : NULL;
     for (; each; each = each->hh.next) {
@@ -103,7 +104,7 @@ static void holders_configure(struct broker_topic *topic) {
 
 // The subscription may have been deleted since the mover's request has created it. A reader with
 // its name keeps that request from creating it, and holds nothing.
-static bool holders_refuses(const struct broker_topic *topic,
+static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     struct rt_bytes name = holder_name_of(producer);
@@ -118,42 +119,43 @@ static bool holders_refuses(const struct broker_topic *topic,
 }
 
 // Entries that are under way get no receipt, so the mover sends them again.
-static void holders_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     queue_parking_close(subscription);
     if (deletes && has_mover(subscription)) broker_admission_close(subscription->topic);
 }
 
 // An entry that is delivered again may become a dead letter again, or none.
-static void holders_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     queue_plans_remove(subscription->cursor);
 }
 
 // A topic has this part once a message was parked.
 
-static bool holders_explains(const struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct broker_blocked_reason *why) {
+static bool get_blocked_reason(const struct broker_part *part,
+                               const struct broker_subscription *subscription,
+                               struct broker_blocked_reason *why) {
     (void)part;
     return queue_parking_explain(subscription, why);
 }
 
-static void holders_counts(const struct broker_part *part,
-                           const struct broker_subscription *subscription,
-                           struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     (void)part;
     if (subscription) queue_parking_figures(subscription, figures);
 }
 
-static void holders_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(part);
 }
 
 const struct broker_part_kind broker_part_holders = {.name = "holders",
-                                                     .configure = holders_configure,
-                                                     .arrives = holders_arrives,
-                                                     .refuses = holders_refuses,
-                                                     .closes = holders_closes,
-                                                     .moved = holders_moved,
-                                                     .explains = holders_explains,
-                                                     .counts = holders_counts,
-                                                     .end = holders_end};
+                                                     .on_settings_change = on_settings_change,
+                                                     .before_producer_add = before_producer_add,
+                                                     .reject_producer = reject_producer,
+                                                     .before_subscription_close =
+                                                         before_subscription_close,
+                                                     .on_cursor_reset = on_cursor_reset,
+                                                     .get_blocked_reason = get_blocked_reason,
+                                                     .add_stats = add_stats,
+                                                     .destroy = destroy};

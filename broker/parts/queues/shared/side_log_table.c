@@ -152,7 +152,7 @@ void broker_side_log_delete(struct broker_topic *topic, struct broker_side_log_n
 
 // THE ROW
 
-static void side_logs_load(struct broker_topic *topic, bool has_cursor) {
+static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     (void)has_cursor;
     for (size_t i = 0; i < info->property_count; i++) {
@@ -161,8 +161,8 @@ static void side_logs_load(struct broker_topic *topic, bool has_cursor) {
 }
 
 // A new subscription must not find the logs of an earlier one with its name.
-static void side_logs_creates(struct broker_topic *topic, struct rt_bytes subscription,
-                              struct broker_cursor_change *change) {
+static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
+                                 struct broker_cursor_change *change) {
     struct broker_side_logs *self = table_find(topic);
     size_t count = self ? deletions_add(self, is_of_subscription, subscription) : 0;
     for (struct broker_side_log *log = count ? last_item(self) : NULL; count; count--) {
@@ -172,7 +172,7 @@ static void side_logs_creates(struct broker_topic *topic, struct rt_bytes subscr
     }
 }
 
-static void side_logs_closes(struct broker_subscription *subscription, bool deletes) {
+static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_side_logs *self = table_find(subscription->topic);
     if (!self || !deletes || subscription->topic->is_deleting) return;
     size_t count = deletions_add(self, is_of_subscription, rt_bytes_of(subscription->name));
@@ -182,7 +182,7 @@ static void side_logs_closes(struct broker_subscription *subscription, bool dele
     }
 }
 
-static void side_logs_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct broker_side_logs *self = rt_container_of(part, struct broker_side_logs, part);
     if (part->topic->state != BROKER_TOPIC_READY) return;
     for (struct broker_side_log *log = self->latest; log; log = log->hh.next)
@@ -191,7 +191,7 @@ static void side_logs_look_after(struct broker_part *part) {
 }
 
 // Deletions that have failed wait for their next attempt, and have to give up now.
-static void side_logs_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct broker_side_logs *self = rt_container_of(part, struct broker_side_logs, part);
     if (deletes) (void)deletions_add(self, is_any, (struct rt_bytes){0});
     for (struct broker_side_log *log = self->latest; log; log = log->hh.next) {
@@ -200,7 +200,7 @@ static void side_logs_close(struct broker_part *part, bool deletes) {
     }
 }
 
-static void side_logs_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct broker_side_logs *self = rt_container_of(part, struct broker_side_logs, part);
     assert(!self->latest);  // each feature has closed its logs
     rt_free(self);
@@ -208,10 +208,10 @@ static void side_logs_end(struct broker_part *part) {
 
 const struct broker_part_kind broker_part_side_logs = {
     .name = "side_logs",
-    .load = side_logs_load,
-    .creates = side_logs_creates,
-    .closes = side_logs_closes,
-    .close = side_logs_close,
-    .end = side_logs_end,
-    .look_after = side_logs_look_after,
+    .on_topic_load = on_topic_load,
+    .before_cursor_create = before_cursor_create,
+    .before_subscription_close = before_subscription_close,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
 };

@@ -69,13 +69,13 @@ static bool due_check(struct queue_sweeper *self, uint64_t ordinal) {
 
 // JUDGING
 
-static enum broker_sight earlier_rows_see(struct queue_sweeper *self,
-                                          const struct managed_entry *entry,
-                                          const struct broker_entry_facts *facts) {
+static enum broker_dispatch_decision earlier_rows_see(struct queue_sweeper *self,
+                                                      const struct managed_entry *entry,
+                                                      const struct broker_entry_facts *facts) {
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
-    enum broker_sight sight = BROKER_SIGHT_SENT;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
     for (; *kind != self->owner->kind && !sight; kind++) {
-        if ((*kind)->sees) sight = (*kind)->sees(self->subscription, entry, facts);
+        if ((*kind)->filter_entry) sight = (*kind)->filter_entry(self->subscription, entry, facts);
     }
     return sight;
 }
@@ -83,15 +83,15 @@ static enum broker_sight earlier_rows_see(struct queue_sweeper *self,
 // Returns false if an earlier row cannot tell yet. Dispatch reports entries that cannot be decoded.
 static bool entry_judge(struct queue_sweeper *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    enum broker_sight sight = BROKER_SIGHT_LATER;
+    enum broker_dispatch_decision sight = BROKER_DISPATCH_DEFER;
     if (!broker_ordinal_set_has(&self->due, entry->ordinal) || !due_check(self, entry->ordinal))
         return true;
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
-        sight = facts.is_marker ? BROKER_SIGHT_SKIPPED : earlier_rows_see(self, entry, &facts);
-    if (sight == BROKER_SIGHT_WAITS) return false;
+        sight = facts.is_marker ? BROKER_DISPATCH_SKIP : earlier_rows_see(self, entry, &facts);
+    if (sight == BROKER_DISPATCH_WAIT) return false;
     (void)broker_ordinal_set_remove(&self->due, entry->ordinal);
-    if (sight == BROKER_SIGHT_SKIPPED ||
-        (sight == BROKER_SIGHT_SENT && self->owner->removes(self->owner, entry, &facts))) {
+    if (sight == BROKER_DISPATCH_SKIP ||
+        (sight == BROKER_DISPATCH_SEND && self->owner->removes(self->owner, entry, &facts))) {
         const uint64_t done = broker_subscription_acks(self->subscription)->done;
         (void)broker_subscription_ack(self->subscription, entry->ordinal, NULL, 0);
         replication_note_swept(self->subscription, done);
@@ -239,7 +239,8 @@ static bool has_to_wait(const struct queue_sweeper *self) {
     const struct broker_subscription *subscription = self->subscription;
     if (self->topic->state != BROKER_TOPIC_READY || subscription->is_fenced) return true;
     for (const struct broker_part *part = self->topic->parts; part; part = part->next) {
-        if (part->kind->waits && part->kind->waits(part, subscription)) return true;
+        if (part->kind->is_dispatch_paused && part->kind->is_dispatch_paused(part, subscription))
+            return true;
     }
     return false;
 }

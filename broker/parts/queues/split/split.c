@@ -93,8 +93,9 @@ static bool has_several_keys(struct splitting *self, struct rt_slice batch) {
     return found == BROKER_KEYS_SEVERAL;
 }
 
-static enum broker_turn split_publish(struct broker_part *part, struct broker_publish *publish,
-                                      struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
     if (publish->facts->is_batch && (publish->sequenced || self->checked != entry.data)) {
         self->first_good = NULL;
@@ -103,12 +104,12 @@ static enum broker_turn split_publish(struct broker_part *part, struct broker_pu
         self->first_good = publish;
     }
     self->checked = NULL;  // a later entry may get the same address
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 // Entries are stored in the order of split_publish. The range begins anew behind any other entry,
 // also one that no producer has published.
-static void split_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
     struct broker_trusted_keys *trusted = &self->trusted;
     if (publish == self->first_good) {
@@ -165,15 +166,15 @@ static struct broker_pieces *batch_new(struct splitting *self,
     return &batch->pieces;
 }
 
-static enum broker_turn split_splits(struct broker_part *part, struct rt_slice batch,
-                                     struct broker_pieces **pieces) {
+static enum broker_publish_decision split_batch(struct broker_part *part, struct rt_slice batch,
+                                                struct broker_pieces **pieces) {
     struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
     struct broker_split_batch split;
     self->checked = NULL;
     bool is_needed = self->is_on || (splits_by_key(self) && has_several_keys(self, batch));
-    if (!is_needed) return BROKER_TURN_GOES_ON;
+    if (!is_needed) return BROKER_PUBLISH_CONTINUE;
     self->has_waiting |= self->bytes >= WINDOW_BYTES;
-    if (self->has_waiting) return BROKER_TURN_WAITS;
+    if (self->has_waiting) return BROKER_PUBLISH_WAIT;
     if (broker_split_batch_make(&split, rt_slice_bytes(batch),
                                 part->topic->topics->spaces.settings.message_size_max)) {
         *pieces = batch_new(self, &split);
@@ -185,7 +186,7 @@ static enum broker_turn split_splits(struct broker_part *part, struct rt_slice b
                     "message; later ones are only counted topic=%s",
                     part->topic->full);
     }
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
 static void resume_run(struct rt_flush *flush) {
@@ -207,7 +208,7 @@ static struct splitting *splitting_get(struct broker_topic *topic) {
     return self;
 }
 
-static void split_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     bool is_on = broker_queue_splits(topic);
     if (!is_on && !splitting_of(topic)) return;
     struct splitting *self = splitting_get(topic);
@@ -216,13 +217,13 @@ static void split_configure(struct broker_topic *topic) {
     if (self->trusted.are_all != trusts_all(topic)) trust_change(self);
 }
 
-static void split_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     if (broker_queue_splits_for(subscription->topic, subscription))
         splitting_get(subscription->topic)->is_on = true;
     if (is_key_shared(subscription)) splitting_get(subscription->topic)->is_outdated = true;
 }
 
-static void split_welcomes(struct broker_consumer *consumer) {
+static void on_consumer_added(struct broker_consumer *consumer) {
     static const int64_t yes = 1;
     struct broker_subscription *subscription = consumer->subscription;
     bool has_keys = subscription->type == BROKER_SUB_KEY_SHARED;
@@ -232,12 +233,13 @@ static void split_welcomes(struct broker_consumer *consumer) {
         splitting_get(subscription->topic)->is_outdated = true;
 }
 
-static void split_frees(struct broker_part *part, struct broker_subscription *subscription) {
+static void before_subscription_free(struct broker_part *part,
+                                     struct broker_subscription *subscription) {
     (void)subscription;
     rt_container_of(part, struct splitting, trusted.part)->is_outdated = true;
 }
 
-static void split_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
     rt_list_each (node, &self->batches)
         rt_container_of(node, struct pending_batch, link)->splitting = NULL;
@@ -245,9 +247,9 @@ static void split_end(struct broker_part *part) {
     rt_free(self);
 }
 
-static void split_counts(const struct broker_part *part,
-                         const struct broker_subscription *subscription,
-                         struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     const struct splitting *self = rt_container_of(part, const struct splitting, trusted.part);
     if (!subscription && self->is_on)
         broker_figure_add(figures, BROKER_FIGURE_OPAQUE, self->opaque);
@@ -255,13 +257,13 @@ static void split_counts(const struct broker_part *part,
 
 const struct broker_part_kind broker_part_split = {
     .name = "split",
-    .configure = split_configure,
-    .opened = split_opened,
-    .welcomes = split_welcomes,
-    .end = split_end,
-    .frees = split_frees,
-    .splits = split_splits,
-    .publish = split_publish,
-    .stored = split_stored,
-    .counts = split_counts,
+    .on_settings_change = on_settings_change,
+    .on_subscription_open = on_subscription_open,
+    .on_consumer_added = on_consumer_added,
+    .destroy = destroy,
+    .before_subscription_free = before_subscription_free,
+    .split_batch = split_batch,
+    .check_publish = check_publish,
+    .on_append_done = on_append_done,
+    .add_stats = add_stats,
 };

@@ -184,20 +184,21 @@ static void on_written(struct broker_part *part, rt_err err) {
 
 // SAMPLING. An entry is left out only if this broker has seen its key when it was published.
 
-static enum broker_turn history_publish(struct broker_part *part, struct broker_publish *publish,
-                                        struct rt_bytes entry) {
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
     const struct trace_history *self = history_of(part);
     const struct broker_entry_facts *facts = publish->facts;
     bool *is_unsampled = broker_publish_note(part, publish);
     (void)entry;
-    if (!self->log || self->sample <= 1) return BROKER_TURN_GOES_ON;
+    if (!self->log || self->sample <= 1) return BROKER_PUBLISH_CONTINUE;
     uint64_t hash =
         facts->has_partition_key ? trace_key_hash(facts->partition_key) : broker_entry_hash(facts);
     *is_unsampled = hash % self->sample != 0;
-    return BROKER_TURN_GOES_ON;
+    return BROKER_PUBLISH_CONTINUE;
 }
 
-static void history_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct trace_history *self = history_of(part);
     const bool *is_unsampled = broker_publish_note(part, publish);
     if (err || !self->log || !*is_unsampled) return;
@@ -255,7 +256,7 @@ static void client_describe(struct trace_event *event, struct rt_bytes name,
     event->texts[TRACE_ROLE] = text_of(party->role);
 }
 
-static void history_happened(struct broker_part *part, const struct broker_event *happened) {
+static void on_entry_event(struct broker_part *part, const struct broker_event *happened) {
     struct trace_history *self = history_of(part);
     const struct broker_subscription *subscription = happened->subscription;
     if (!self->log || (subscription && subscription->is_system)) return;
@@ -324,7 +325,7 @@ static void history_stop(struct trace_history *self) {
     self->has_written = false;
 }
 
-static void history_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     static const struct trace_log_events log_events = {on_loaded, on_written};
     struct trace_history *self = history_of(broker_part_of(topic, &broker_part_history));
     if (!topic->name.is_persistent || topic->state == BROKER_TOPIC_CLOSING) return;
@@ -346,7 +347,7 @@ static void history_configure(struct broker_topic *topic) {
     self->log = trace_log_open(&self->part, log_kind, &log_events);
 }
 
-static void history_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct trace_history *self = history_of(part);
     if (!self->log || !self->log->is_loaded) return;
     unsampled_trim(self);
@@ -386,7 +387,7 @@ static void closing_fire(struct rt_timer *timer) {
     broker_topic_drop(self->part.topic);
 }
 
-static void history_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct trace_history *self = history_of(part);
     if (!self->log || deletes) return history_stop(self);
     if (!close_waits(self)) return history_finish(self);
@@ -395,13 +396,13 @@ static void history_close(struct broker_part *part, bool deletes) {
     rt_timer_after(&self->closing, CLOSE_LOOK_MS * RT_NS_PER_MS);
 }
 
-static void history_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     rt_free(history_of(part));
 }
 
-static void history_counts(const struct broker_part *part,
-                           const struct broker_subscription *subscription,
-                           struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     const struct trace_history *self = history_of(part);
     if (!subscription && self->log)
         broker_figure_add(figures, BROKER_FIGURE_TRACE_DROPPED, self->dropped_count);
@@ -410,12 +411,12 @@ static void history_counts(const struct broker_part *part,
 const struct broker_part_kind broker_part_history = {
     .name = "history",
     .publish_bytes = sizeof(uint64_t),
-    .configure = history_configure,
-    .close = history_close,
-    .end = history_end,
-    .look_after = history_look_after,
-    .publish = history_publish,
-    .stored = history_stored,
-    .happened = history_happened,
-    .counts = history_counts,
+    .on_settings_change = on_settings_change,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = on_periodic_check,
+    .check_publish = check_publish,
+    .on_append_done = on_append_done,
+    .on_entry_event = on_entry_event,
+    .add_stats = add_stats,
 };

@@ -155,7 +155,7 @@ static void retry_fire(struct rt_timer *timer) {
     follow(rt_container_of(timer, struct trace_key_index, retry));
 }
 
-static void index_woken(struct broker_part *part) {
+static void on_dispatch_wake(struct broker_part *part) {
     follow(index_of(part));
 }
 
@@ -187,7 +187,7 @@ static void runs_trim(struct broker_part *part) {
 
 // With a history, keys are found after their entries are gone. So entries stay until their run is
 // stored, unless the index is stuck.
-static bool index_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct trace_key_index *self = index_of(part);
     if (!self->log || !self->keep_ms || self->log->is_failing || self->is_read_failing) return true;
     const struct broker_ledger_list *spans = spans_of(self);
@@ -258,7 +258,7 @@ static struct trace_key_index *index_add(struct broker_topic *topic) {
     return self;
 }
 
-static void index_configure(struct broker_topic *topic) {
+static void on_settings_change(struct broker_topic *topic) {
     struct trace_key_index *self = index_of(broker_part_of(topic, &broker_part_key_index));
     if (!topic->name.is_persistent || topic->state == BROKER_TOPIC_CLOSING) return;
     if (!broker_queue_flag(topic, NULL, BROKER_QUEUE_INDEX)) {
@@ -277,20 +277,20 @@ static void index_configure(struct broker_topic *topic) {
         index_rebuild(self);
 }
 
-static void index_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;  // side logs are deleted with their topic
     index_stop(index_of(part));
 }
 
-static void index_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct trace_key_index *self = index_of(part);
     rt_buf_fini(&self->names);
     rt_free(self);
 }
 
-static void index_counts(const struct broker_part *part,
-                         const struct broker_subscription *subscription,
-                         struct broker_figures *figures) {
+static void add_stats(const struct broker_part *part,
+                      const struct broker_subscription *subscription,
+                      struct broker_figures *figures) {
     const struct trace_key_index *self = index_of(part);
     if (subscription || !self->log) return;
     uint64_t first = broker_ledger_list_first(spans_of(self));
@@ -302,11 +302,11 @@ static void index_counts(const struct broker_part *part,
 
 const struct broker_part_kind broker_part_key_index = {
     .name = "key_index",
-    .configure = index_configure,
-    .close = index_close,
-    .end = index_end,
-    .look_after = runs_trim,
-    .trims = index_trims,
-    .woken = index_woken,
-    .counts = index_counts,
+    .on_settings_change = on_settings_change,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .on_periodic_check = runs_trim,
+    .limit_trim = limit_trim,
+    .on_dispatch_wake = on_dispatch_wake,
+    .add_stats = add_stats,
 };

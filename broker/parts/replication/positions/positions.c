@@ -32,7 +32,8 @@ static struct positions *ready_of(const struct broker_subscription *subscription
 
 // SUBSCRIPTIONS
 
-static void positions_frees(struct broker_part *part, struct broker_subscription *subscription) {
+static void before_subscription_free(struct broker_part *part,
+                                     struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     (void)part;
     if (!self) return;
@@ -43,7 +44,7 @@ static void positions_frees(struct broker_part *part, struct broker_subscription
     rt_free(self);
 }
 
-static void positions_opened(struct broker_subscription *subscription) {
+static void on_subscription_open(struct broker_subscription *subscription) {
     struct positions *self = positions_of(subscription->topic);
     if (self) positions_tick_later(self);
 }
@@ -77,7 +78,7 @@ static void deletion_tell(struct broker_subscription *subscription) {
     reporter_send(self);
 }
 
-static void positions_moved(struct broker_subscription *subscription) {
+static void on_cursor_reset(struct broker_subscription *subscription) {
     struct traveller *self = traveller_find(subscription);
     if (self) traveller_moved(self);
 }
@@ -239,8 +240,8 @@ static struct rt_bytes partner_of(const struct broker_publish *publish) {
 }
 
 // Whether an entry of a transaction is void is known only later, so it is read then.
-static void positions_labels(struct broker_part *part, struct broker_publish *publish,
-                             struct rt_writer *fields) {
+static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
+                               struct rt_writer *fields) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const struct broker_entry_facts *facts = publish->facts;
     bool is_report = facts->is_marker && facts->marker == REPLICATION_REPORT;
@@ -272,7 +273,7 @@ static void append_end(struct positions *self, struct append *append, rt_err err
 }
 
 // Appends end in their order, but one that the log does not take ends at once.
-static void positions_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct positions *self = rt_container_of(part, struct positions, part);
     struct append *all = (void *)self->appends.data;
     size_t count = self->appends.size / sizeof(*all), *done = &self->appends_done;
@@ -362,14 +363,14 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
 
 // LIFE
 
-static void positions_start(struct broker_topics *topics) {
+static void on_loop_start(struct broker_topics *topics) {
     struct positions_common *self = RT_NEW(struct positions_common);
     self->gaps.tell = gaps_tell;
     rt_list_push_back(&topics->gap_sources, &self->gaps.link);
     broker_common_add(topics, &self->common, &broker_part_positions);
 }
 
-static void positions_stop(struct broker_common *common) {
+static void on_loop_stop(struct broker_common *common) {
     struct positions_common *self = rt_container_of(common, struct positions_common, common);
     rt_list_remove(&self->gaps.link);
     rt_free(self);
@@ -389,7 +390,7 @@ void replication_positions_add(struct broker_topic *topic,
 
 // Deleted records stay until a report has named them, and consumed ones while a cluster takes
 // reports or is about to, as after a load. The mirror of a group keeps no entries.
-static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
+static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const uint64_t first = broker_ledger_list_first(managed_ledger_spans(part->topic->log));
     const bool has_partner = positions_have_partner(self) || positions_await_partner(self);
@@ -407,20 +408,20 @@ static bool positions_trims(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-static void positions_look_after(struct broker_part *part) {
+static void on_periodic_check(struct broker_part *part) {
     struct positions *self = rt_container_of(part, struct positions, part);
     origins_sweep(&self->origins);
     if (!self->appends.size) rt_buf_fini(&self->appends);
 }
 
-static void positions_close(struct broker_part *part, bool deletes) {
+static void on_topic_close(struct broker_part *part, bool deletes) {
     struct positions *self = rt_container_of(part, struct positions, part);
     (void)deletes;
     rt_timer_cancel(&self->tick);
     intake_close(self);
 }
 
-static void positions_end(struct broker_part *part) {
+static void destroy(struct broker_part *part) {
     struct positions *self = rt_container_of(part, struct positions, part);
     assert(!self->appends.size);
     rt_timer_cancel(&self->tick);
@@ -433,15 +434,15 @@ static void positions_end(struct broker_part *part) {
 
 const struct broker_part_kind broker_part_positions = {
     .name = "positions",
-    .start = positions_start,
-    .stop = positions_stop,
-    .opened = positions_opened,
-    .moved = positions_moved,
-    .close = positions_close,
-    .end = positions_end,
-    .trims = positions_trims,
-    .look_after = positions_look_after,
-    .labels = positions_labels,
-    .stored = positions_stored,
-    .frees = positions_frees,
+    .on_loop_start = on_loop_start,
+    .on_loop_stop = on_loop_stop,
+    .on_subscription_open = on_subscription_open,
+    .on_cursor_reset = on_cursor_reset,
+    .on_topic_close = on_topic_close,
+    .destroy = destroy,
+    .limit_trim = limit_trim,
+    .on_periodic_check = on_periodic_check,
+    .add_entry_metadata = add_entry_metadata,
+    .on_append_done = on_append_done,
+    .before_subscription_free = before_subscription_free,
 };
