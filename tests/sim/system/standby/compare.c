@@ -50,8 +50,8 @@ static void ledger_next(struct reader *self);
 static void ledger_end(struct reader *self, rt_err err) {
     struct reading *process = &self->process;
     if (process->open.ledger) ledger_free(process->open.ledger);
-    const bool may_be_starting = err == RT_EUNREACHABLE || err == RT_EFAILED;  // a bookie
-    if (may_be_starting && ++process->retries < RETRIES_MAX)
+    // A bookie may be starting, while another one has lost its replica.
+    if (err && err != RT_ENOTFOUND && ++process->retries < RETRIES_MAX)
         return rt_timer_after(&process->pause, MILLISECONDS(RETRY_MS));
     process->digests[process->done++].err = err;
     ledger_next(self);
