@@ -42,6 +42,8 @@ struct backup_service {
     struct rt_task run_closed;
     unsigned failures;  // of the schedule, in a row
     uint64_t retry_ns;
+    struct rt_why failure;  // of this broker's last attempt at geminga.backupUrl, stored or not
+    uint64_t failed_ms;     // 0: that attempt has not failed
 
     bool is_stopped;
     struct rt_task *closed;
@@ -176,6 +178,13 @@ static void retry_later(struct backup_service *self) {
                      rt_backoff_ns(pauses, ++self->failures, rt_loop_random(self->loop));
 }
 
+// RT_EBUSY: another backup is running.
+static void attempt_note(struct backup_service *self, rt_err err, const char *why) {
+    if (err == RT_EBUSY) return;
+    self->failed_ms = err ? wall_ms(self) : 0;
+    rt_why_write(&self->failure, "%s", why);
+}
+
 static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
     struct backup_service *self = rt_container_of(host, struct backup_service, host);
     const char *to = broker_json_text_of(result, "to"),
@@ -190,6 +199,7 @@ static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
                     to, number_of(result, "id"), number_of(result, "uploadedBytes"),
                     number_of(result, "pauseMs"));
     if (warning[0]) rt_log_warn("backup", "%s", warning);
+    if (self->is_at_own_place) attempt_note(self, err, broker_json_text_of(result, "error"));
     if (self->is_at_own_place && err) retry_later(self);
     if (self->is_at_own_place && !err) self->failures = 0;
     request_answer(self, err, result);
@@ -295,6 +305,8 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
 rt_err backup_service_begin(struct backup_service *self, struct backup_request *request) {
     rt_err err = run_begin(self, request, false);
     if (!err) self->request = request;
+    if (err && !request->url && is_set(self->options.config->backup.url))
+        attempt_note(self, err, request->why.text);
     return err;
 }
 
@@ -334,7 +346,9 @@ static void tick_fire(struct rt_timer *timer) {
     rt_gauge_set(&self->warned, json_object_get(last, "warning") != NULL);
     if (state.since_ms) rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
     if (self->is_outdated) status_follow(self);
-    if (!is_due(self) || !run_begin(self, &request, true)) return;
+    const rt_err err = is_due(self) ? run_begin(self, &request, true) : RT_OK;
+    if (!err) return;
+    attempt_note(self, err, request.why.text);
     rt_log_warn("backup", "a backup cannot begin: %s", request.why.text);
     retry_later(self);
 }
@@ -373,13 +387,18 @@ static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_e
 struct backup_state backup_service_state(const struct backup_service *self) {
     if (!self) return (struct backup_state){0};
     struct backup_state state = {.last_ms = number_of(self->status, "lastMs"),
+                                 .is_alone = self->options.is_alone,
                                  .interval_s = interval_s(self),
                                  .failures = number_of(self->status, "failures")};
+    const json_t *last = json_array_get(json_object_get(self->status, "runs"), 0);
+    const uint64_t whole_ms = number_of(self->status, state.interval_s ? "scheduledMs" : "lastMs");
+    state.error = state.interval_s ? broker_json_text_of(self->status, "scheduledError")
+                                   : broker_json_text_of(last, "error");
+    if (self->failed_ms > whole_ms) state.error = self->failure.text;
     state.since_ms = state.last_ms;
     if (!state.interval_s) return state;
     // A backup to another place does not make up for the schedule.
     state.failures = number_of(self->status, "scheduledFailures");
-    state.error = broker_json_text_of(self->status, "scheduledError");
     state.since_ms = number_of(self->status, "scheduledMs");
     if (!state.since_ms) state.since_ms = number_of(self->status, "scheduledSinceMs");
     if (!state.since_ms) state.since_ms = self->opened_ms;

@@ -68,7 +68,8 @@ struct backup_state {
     uint64_t since_ms;    // the last one, or since when one has been tried; 0: none is expected
     uint64_t interval_s;  // 0: no schedule
     uint64_t failures;    // in a row
-    const char *error;    // the last of the schedule, valid in this turn; may be NULL
+    const char *error;    // of the last attempt, valid in this turn; may be NULL or empty
+    bool is_alone;        // as in the options
 };
 struct backup_state backup_service_state(const struct backup_service *self);
 

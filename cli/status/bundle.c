@@ -33,6 +33,7 @@ struct bundle {
     struct rt_arena arena;
     struct rt_buf tar, missing;
     uint64_t time_s;
+    bool is_standalone;
 };
 
 // PARTS
@@ -214,6 +215,7 @@ static void cluster_add(struct bundle *self) {
     for (const struct http_exchange *at = all; at->request.url; at += TARGETS) {
         json_t *view = answer_of(&at[VIEW]);
         json_object_set_new(known, broker_json_text_of(view, "brokerId"), json_true());
+        self->is_standalone |= json_is_true(json_object_get(view, "isStandalone"));
         json_decref(view);
         if (!load) load = answer_of(&at[LOAD]);
         if (!backups) backups = answer_of(&at[BACKUPS]);
@@ -298,7 +300,7 @@ static void servers_add(struct bundle *self) {
                  failure_of(self, &at[BROKER]));
         metrics_add(self, folder, &at[METRICS]);
     }
-    if (!json_object_size(self->others))
+    if (!json_object_size(self->others) && !self->is_standalone)
         part_miss(self, "bookies and metadata servers, unless they are part of a standalone",
                   "--servers does not name them");
     exchanges_fini(all);

@@ -147,6 +147,8 @@ static void backups_print(const struct health_facts *facts, struct rt_buf *out) 
     } else {
         rt_buf_print(out, ", none taken\n");
     }
+    if (json_object_get(backups, "error"))
+        rt_buf_print(out, "  the last attempt FAILED: %s\n", health_text_of(backups, "error"));
 }
 
 void status_servers_print(const struct health_facts *facts, struct rt_buf *out) {

@@ -64,6 +64,7 @@ void admin_protection_describe(struct admin_call *call, json_t *view) {
     age_put(backups, "lastSeconds", state.last_ms, now_ms);
     if (state.error && state.error[0]) field_text(backups, "error", rt_bytes_of(state.error));
     json_object_set_new(view, "backups", backups);
+    json_object_set_new(view, "isStandalone", json_boolean(state.is_alone));
     json_object_set_new(view, "settings", settings_of(call->site->config));
     field_int(view, "uptimeSeconds", admin_uptime_ms(call->admin) / 1000);
 }

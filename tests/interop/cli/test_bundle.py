@@ -88,7 +88,7 @@ class Secure(Case):
         self.assertIn(self.run_command("version").split()[1], parts[server + "version.txt"])
         self.assertIn("since OTEL_METRICS_EXPORTER is PLANTED", (self.folder / "log").read_text())
         self.assertIn("since OTEL_METRICS_EXPORTER is _ only", parts[server + "warnings.txt"])
-        self.assertEqual(len(parts["missing.txt"].splitlines()), 1, parts["missing.txt"])
+        self.assertEqual(parts["missing.txt"], "")
         self.assertIn("configuration.json: HTTP status 401", refused["missing.txt"])
 
 
