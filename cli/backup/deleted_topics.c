@@ -84,10 +84,15 @@ static size_t count_of(const json_t *rows, const json_t *row, const char *key) {
     return count;
 }
 
+static bool is_namespace(const char *given) {
+    const char *slash = strchr(given, '/');
+    return slash && !strchr(slash + 1, '/');
+}
+
 // Returns false after printing an error.
 static bool name_choose(struct run *self, const char *given) {
-    const char *slash = strchr(given, '/'), *id = self->request->id;
-    const bool is_space = slash && !strchr(slash + 1, '/');
+    const char *id = self->request->id;
+    const bool is_space = is_namespace(given);
     const char *full =
         full_of(self, is_space ? rt_arena_print(&self->arena, "%s/t", given) : given);
     const char *route = route_of(self, full);
@@ -104,12 +109,28 @@ static bool name_choose(struct run *self, const char *given) {
     }
     json_decref(rows);
     if (!is_found)
-        line_print(stderr,
-                   rt_arena_print(&self->arena, "%s: no such deleted topic is kept", given));
+        line_print(
+            stderr,
+            rt_arena_print(
+                &self->arena,
+                "%s: no such deleted topic is kept. It may have been restored or purged before",
+                given));
     return is_found;
 }
 
 // RESTORING AND PURGING
+
+// Returns the query of the request that restores the topic.
+static const char *query_of(struct run *self, const char *topic) {
+    const char *as = self->request->as;
+    struct broker_name name;
+    if (is_namespace(as) && !broker_name_parse(rt_bytes_of(topic), &name))
+        as = rt_arena_print(&self->arena, "persistent://%s/%s", as,
+                            rt_arena_text(&self->arena, name.local));
+    return rt_arena_print(&self->arena, "?dryRun=%s%s%s",
+                          self->request->is_dry_run ? "true" : "false", *as ? "&as=" : "",
+                          users_encode(&self->arena, as));
+}
 
 static bool row_change(struct run *self, const json_t *row) {
     const struct deleted_request *request = self->request;
@@ -122,10 +143,9 @@ static bool row_change(struct run *self, const json_t *row) {
         why =
             rt_arena_print(arena, "the name was deleted several times. For that of %s, add --id %s",
                            time_text(self, row, "deletedMs"), broker_json_text_of(row, "id"));
-    if (!why) {
-        const char *path =
-            rt_arena_print(arena, "%s/%s%s%s", route, broker_json_text_of(row, "id"),
-                           *request->as ? "?as=" : "", users_encode(arena, request->as));
+    if (!why && !(request->purges && request->is_dry_run)) {
+        const char *path = rt_arena_print(arena, "%s/%s%s", route, broker_json_text_of(row, "id"),
+                                          request->purges ? "" : query_of(self, topic));
         if (!admin_ask(session, request->purges ? "DELETE" : "POST", path, RT_BYTES(NULL, 0)))
             return false;
         if (broker_json_parse(RT_BYTES(session->body, session->body_size), &answer, NULL))
@@ -136,11 +156,13 @@ static bool row_change(struct run *self, const json_t *row) {
     }
     const char *verb = request->purges ? "purged" : "restored";
     if (why)
-        line_print(stderr, rt_arena_print(arena, "%s: NOT %s: %s", topic, verb, why));
+        line_print(stderr, rt_arena_print(arena, "%s: %s %s: %s", topic,
+                                          request->is_dry_run ? "would NOT be" : "NOT", verb, why));
     else
-        line_print(stdout,
-                   rt_arena_print(arena, "%s: %s%s%s", topic, verb, *request->as ? " as " : "",
-                                  *request->as ? broker_json_text_of(answer, "topic") : ""));
+        line_print(stdout, rt_arena_print(
+                               arena, "%s: %s%s%s%s", topic, request->is_dry_run ? "would be " : "",
+                               verb, *request->as ? " as " : "",
+                               *request->as ? broker_json_text_of(answer, "topic") : ""));
     const json_t *notes = json_object_get(answer, "notes");
     for (size_t i = 0; i < json_array_size(notes); i++)
         line_print(stdout,
@@ -155,14 +177,13 @@ static int chosen_run(struct run *self) {
     for (size_t i = 0; i < request->name_count; i++)
         is_done &= name_choose(self, request->names[i]);
     const size_t count = json_array_size(self->chosen);
-    if (*request->as && count > 1 &&
+    if (*request->as && !is_namespace(request->as) && count > 1 &&
         count_of(self->chosen, json_array_get(self->chosen, 0), "topic") < count) {
-        pulsar_complain(self->session->command, "--as needs a single topic");
+        pulsar_complain(self->session->command, "for several topics, --as needs a namespace");
         return CLI_USAGE;
     }
     if (request->is_dry_run && count) rows_print(self, self->chosen);
-    for (size_t i = 0; i < count && !request->is_dry_run; i++)
-        is_done &= row_change(self, json_array_get(self->chosen, i));
+    for (size_t i = 0; i < count; i++) is_done &= row_change(self, json_array_get(self->chosen, i));
     return is_done ? CLI_OK : CLI_FAILED;
 }
 

@@ -10,8 +10,23 @@
 #include "broker/partitions.h"
 #include "broker/restored_names.h"
 #include "broker/storage/log/origin.h"
+#include "broker/topic/deleted/keeping.h"
 
 #define NAME_TEXT(name) (int)(name).full.size, (const char *)(name).full.data
+
+// A DRY RUN ends before the first step that claims or stores anything.
+
+static bool is_dry_run(struct deleted_call *self) {
+    const char *value = admin_query(&self->call, "dryRun");
+    return value && strcmp(value, "false") != 0;
+}
+
+static void return_start(struct deleted_call *self) {
+    struct admin_call *call = &self->call;
+    if (!is_dry_run(self)) return deleted_return_start(self);
+    admin_reply_json(call, json_pack("{so sO}", "topic", broker_json_text(self->target.full),
+                                     "notes", json_object_get(call->result, "notes")));
+}
 
 // THE LIMITS of topics, of the namespace and then of the tenant
 
@@ -28,7 +43,8 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
 
 static void tenant_room_claim(struct deleted_call *self) {
     struct rt_loop *loop = self->call.site->topics->loop;
-    if (!broker_tenant_limits_topics(loop, &self->target)) return deleted_return_start(self);
+    if (is_dry_run(self) || !broker_tenant_limits_topics(loop, &self->target))
+        return return_start(self);
     broker_tenant_claim_topics(loop, self->target.tenant, logs_wanted(self),
                                self->call.steps.is_stopping, self, on_claimed);
 }
@@ -40,7 +56,7 @@ static void on_neighbours(struct admin_call *call, rt_err err) {
 
 // The request that has claimed the name has found room.
 static void room_claim(struct deleted_call *self) {
-    if (self->release.path.size) return deleted_return_start(self);
+    if (self->release.path.size) return return_start(self);
     if (!self->topics_max) return tenant_room_claim(self);
     admin_topics_list(&self->call, &self->target, on_neighbours);
 }
@@ -128,6 +144,7 @@ static void on_log(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     if (!err) holder_note(self, has_read_own_claim(self));
+    if (self->is_taken && is_dry_run(self)) self->release.path = (struct rt_bytes){0};
     if (self->is_taken)
         return deleted_return_refuse(
             self, rt_arena_print(call->arena,
@@ -172,7 +189,7 @@ static void on_returned(struct admin_call *call, rt_err err) {
     if (err || call->steps.record.made_ms > self->logs->changed_ms)
         return admin_refuse(call, 410, "%.*s was restored, and deleted again",
                             NAME_TEXT(self->target));
-    deleted_return_start(self);
+    return_start(self);
 }
 
 // THE NAMESPACE
@@ -236,10 +253,15 @@ static bool target_take(struct deleted_call *self, const char *as) {
                                       deleted_is_denied(self, BROKER_OP_CREATE, target)))
         return REFUSE(self, 403, "The role may not move these messages to %.*s",
                       NAME_TEXT(*target));
+    const struct broker_queue_records *queues = broker_keeping_queues(call->site->topics);
+    const char *paths[BROKER_QUEUE_RECORDS];
+    if (queues && json_object_get(self->logs->kept, "queue") &&
+        !queues->locate(target, 1, call->arena, paths))
+        return REFUSE(self, 412, "It is a queue, so --as needs the topic of a queue: amqp.NAME");
     if (!as && !deleted_is_at_home(self, self->logs->kept))
         return REFUSE(self, 409,
                       "Its tenant was deleted, or its namespace was created anew, perhaps by "
-                      "others. Name the place for it with --as");
+                      "others. Create a namespace for it, and name that with --as");
     return true;
 }
 
@@ -297,6 +319,8 @@ static bool partitions_take(struct deleted_call *self, bool accepts_gaps) {
 void deleted_return_check(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const char *as = admin_query(call, "as");
+    if (is_dry_run(self))
+        call->audit_detail = rt_arena_print(call->arena, "dry run: %s", call->audit_detail);
     if (call->site->topics->storage->context.avoids_mirrors)
         return admin_refuse(call, 409, "The brokers' releases differ. Complete the upgrade first");
     if (!target_take(self, as) || !partitions_take(self, as != NULL)) return;
