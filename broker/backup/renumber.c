@@ -186,6 +186,8 @@ void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml
                            const char *mark, uint64_t nonce, struct rt_arena *arena) {
     struct proto_ml_ledger *rows = rt_arena_zero(arena, ids->count, sizeof(*rows));
     struct proto_ml_property *kept = rt_arena_zero(arena, info->property_count + 4, sizeof(*kept));
+    const bool is_of_queue = *backup_property(info, BROKER_QUEUE_ID_PROPERTY, arena) &&
+                             !*backup_property(info, BROKER_QUEUE_ADOPTED_PROPERTY, arena);
     size_t count = 0;
     for (size_t i = 0; i < ids->count; i++) {
         rows[i] = info->ledgers[i];
@@ -197,13 +199,11 @@ void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml
         const char *key = rt_arena_text(arena, info->properties[i].key);
         const char *value = backup_renumber_setting(
             key, rt_arena_text(arena, info->properties[i].value), nonce, arena);
-        if (value && !is_same(key, BROKER_TXN_START_KEY))
+        if (value && !is_same(key, BROKER_TXN_START_KEY) &&
+            !(is_of_queue && is_same(key, QUEUE_FORMER)))
             kept[count++] = property_of(key, value_rewrite(ids, key, value, arena));
     }
-    if (*backup_property(info, BROKER_QUEUE_ID_PROPERTY, arena) &&
-        !*backup_property(info, BROKER_QUEUE_ADOPTED_PROPERTY, arena) &&
-        !*backup_property(info, QUEUE_FORMER, arena))
-        kept[count++] = property_of(QUEUE_FORMER, "true");
+    if (is_of_queue) kept[count++] = property_of(QUEUE_FORMER, "restored");
     kept[count++] = property_of(BROKER_TXN_START_KEY, replay_start(ids, info, arena));
     kept[count++] = property_of(BROKER_TXN_RESTORED_KEY,
                                 rt_arena_print(arena, "%" PRId64, rows[ids->count - 1].ledger));

@@ -10,8 +10,12 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/shadow_record.h"
+#include "broker/topic/deleted/keeping.h"
+#include "broker/topic/log_rules.h"
 
 #define FORMER_PROPERTY "geminga.queueFormer"  // the topic has outlived a queue of its own
+// Its value from the restore of a queue's own topic until the next declaration.
+#define FORMER_RESTORED "restored"
 
 enum { LOADS_MAX = 7 };
 
@@ -127,8 +131,10 @@ static const char *wide_value(struct backlog_placing *self) {
 // The id 0 removes the mark.
 static void mark_store(struct backlog_placing *self, uint64_t id) {
     const struct broker_topic *topic = self->topic;
-    bool is_used = topic->subscriptions || broker_topic_is_used(topic) ||
-                   broker_ledger_list_last(managed_ledger_spans(topic->log));
+    const bool is_restored = rt_bytes_equal(managed_ledger_property(topic->log, FORMER_PROPERTY),
+                                            RT_BYTES_LITERAL(FORMER_RESTORED));
+    bool is_used = !is_restored && (topic->subscriptions || broker_topic_is_used(topic) ||
+                                    broker_ledger_list_last(managed_ledger_spans(topic->log)));
     bool ranks = id && self->priority_max;
     snprintf(self->id_text, sizeof(self->id_text), "%llu", (unsigned long long)id);
     snprintf(self->priority_text, sizeof(self->priority_text), "%d",
@@ -245,11 +251,23 @@ static bool has_late_messages(const struct broker_topic *topic) {
            broker_ordinal_upto(spans, position) < broker_ledger_list_last(spans);
 }
 
+// Whether only the queue holds messages in an adopted topic without other subscriptions. Deleting
+// the queue's subscription would destroy them, whereas a deleted topic can be restored.
+static bool needs_keeping(const struct backlog_placing *self) {
+    const struct broker_topic *topic = self->topic;
+    const struct broker_retention retention = broker_topic_retention(topic);
+    return broker_keeping_is_possible(topic) && !retention.ms && !retention.bytes &&
+           !broker_topic_is_used(topic) && self->subscription &&
+           broker_subscription_backlog(self->subscription) > 0;
+}
+
 static void dead_queue_remove(struct backlog_placing *self) {
     struct broker_topic *topic = self->topic;
-    if (is_adopted(topic) || has_other_subscriptions(topic) || has_late_messages(topic))
+    if ((is_adopted(topic) && !needs_keeping(self)) || has_other_subscriptions(topic) ||
+        has_late_messages(topic))
         return self->subscription ? subscription_delete(self) : mark_store(self, 0);
-    if (self->cleaned_id != self->dead_id) return records_delete(self);
+    // The schema, policies and grants of an adopted topic are not the queue's.
+    if (!is_adopted(topic) && self->cleaned_id != self->dead_id) return records_delete(self);
     self->topic = NULL;
     self->ending.done = on_topic_deleted;
     broker_topic_end(topic, &self->ending, true);

@@ -378,6 +378,41 @@ class Protocols(unittest.TestCase):
             self.assertEqual([channel.basic_get("tasks", True)[2] for _ in range(3)], [b"2", b"1", b"0"])
         self.assertEqual(rows_of(self.server, "amqp.expiring") + rows_of(self.server, "amqp.drained"), [])
 
+    def test_a_queue_that_was_declared_over_a_topic_returns_but_only_as_a_queue(self):
+        server = self.server
+        publish(server, "amqp.late", ["before"])
+        server.ask("POST", "schemas/public/default/amqp.late/schema", {"type": "STRING", "schema": ""})
+        with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            channel.queue_declare("late", durable=True)
+            channel.basic_publish("", "late", "queued")
+            channel.queue_delete("late")
+            wait_until("the queue is kept", lambda: rows_of(server, "amqp.late"))
+            self.assertIn("amqp.NAME", deleted(server, "amqp.late", "--as", "late", status=1))
+            deleted(server, "amqp.late")
+            self.assertEqual(channel.basic_get("late", True)[2], b"queued")
+        self.assertEqual(server.ask("GET", "schemas/public/default/amqp.late/schema")["type"], "STRING")
+
+    def test_the_topics_of_a_deleted_tenant_return_together_and_a_dry_run_tells_the_outcome(self):
+        server, tenant = self.server, {"allowedClusters": self.server.ask("GET", "clusters")}
+        server.ask("PUT", "tenants/firm", tenant)
+        server.ask("PUT", "namespaces/firm/main")
+        for topic in "ab":
+            backlog_make(server, f"firm/main/{topic}")
+        server.ask("DELETE", "namespaces/firm/main?force=true")
+        server.ask("DELETE", "tenants/firm")
+        self.assertIn("a: would NOT be restored", deleted(server, "firm/main", "--dry-run", status=1))
+        self.assertIn("a: would be purged", deleted(server, "firm/main", "--purge", "--dry-run"))
+        server.ask("PUT", "tenants/firm", tenant)
+        server.ask("PUT", "namespaces/firm/main")
+        self.assertIn("a: would be restored", deleted(server, "firm/main", "--as", "firm/main", "--dry-run"))
+        self.assertEqual(server.ask("GET", "persistent/firm/main"), [])
+        deleted(server, "firm/main", "--as", "firm/main")
+        for topic in "ab":
+            self.assertEqual(backlog_of(server, f"firm/main/{topic}"), ["2", "4"])
+        self.assertIn("restored or purged before", deleted(server, "firm/main", status=1))
+
     def test_a_queue_returns_with_its_bindings_and_names_those_that_it_lacks(self):
         server, keys = self.server, [f"key{number}" for number in range(20)]
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:

@@ -386,6 +386,40 @@ class RestoreTopics(unittest.TestCase):
             messages = channel.consume("jobs", auto_ack=True, inactivity_timeout=PATIENCE_S)
             self.assertEqual([next(messages)[2] for _ in range(16)], [b"%d" % number for number in range(55, 71)])
 
+    def test_the_deletion_of_a_restored_queue_or_stream_can_be_undone(self):
+        for kind in "classic", "stream":
+            with self.subTest(kind), amqp_channel(self.server) as channel:
+                copy, arguments = f"{kind}2", {"x-queue-type": kind}
+                channel.queue_declare(kind, durable=True, arguments=arguments)
+                channel.basic_publish("", kind, b"0")
+                self.back_up()
+                self.restore(f"amqp.{kind}", "--as", f"amqp.{copy}")
+                channel.queue_declare(copy, durable=True, arguments=arguments)
+                channel.basic_publish("", copy, b"1")
+                channel.queue_delete(copy)
+                wait_until("it is kept", lambda copy=copy: test_deleted_topics.rows_of(self.server, f"amqp.{copy}"))
+                self.server.run("restore", "topics", "--deleted", f"amqp.{copy}")
+                channel.basic_qos(prefetch_count=10)
+                messages = channel.consume(copy, arguments={"x-stream-offset": "first"} if kind == "stream" else {},
+                                           inactivity_timeout=PATIENCE_S)
+                self.assertEqual([next(messages)[2] for _ in range(2)], [b"0", b"1"])
+
+    def test_status_shows_why_the_last_backup_has_failed(self):
+        def status():
+            return subprocess.run([program(), "status", "--admin-url", self.server.http], capture_output=True,
+                                  text=True, timeout=PATIENCE_S, check=False).stdout
+
+        self.back_up()
+        away = self.place.folder.rename(self.place.folder.with_name("away"))
+        try:
+            subprocess.run([program(), "backup", "--admin-url", self.server.http], capture_output=True,
+                           timeout=PATIENCE_S, check=False)
+            self.assertRegex(status(), r"the last attempt FAILED: \S")
+        finally:
+            away.rename(self.place.folder)
+        self.back_up()
+        self.assertNotIn("FAILED", status())
+
     def test_a_stream_that_is_declared_again_has_its_offsets(self):
         with amqp_channel(self.server) as channel:
             channel.queue_declare("feed", durable=True, arguments={"x-queue-type": "stream"})
