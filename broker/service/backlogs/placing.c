@@ -10,8 +10,6 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/shadow_record.h"
-#include "broker/topic/deleted/keeping.h"
-#include "broker/topic/log_rules.h"
 
 #define FORMER_PROPERTY "geminga.queueFormer"  // the topic has outlived a queue of its own
 // Its value from the restore of a queue's own topic until the next declaration.
@@ -251,23 +249,11 @@ static bool has_late_messages(const struct broker_topic *topic) {
            broker_ordinal_upto(spans, position) < broker_ledger_list_last(spans);
 }
 
-// Whether only the queue holds messages in an adopted topic without other subscriptions. Deleting
-// the queue's subscription would destroy them, whereas a deleted topic can be restored.
-static bool needs_keeping(const struct backlog_placing *self) {
-    const struct broker_topic *topic = self->topic;
-    const struct broker_retention retention = broker_topic_retention(topic);
-    return broker_keeping_is_possible(topic) && !retention.ms && !retention.bytes &&
-           !broker_topic_is_used(topic) && self->subscription &&
-           broker_subscription_backlog(self->subscription) > 0;
-}
-
 static void dead_queue_remove(struct backlog_placing *self) {
     struct broker_topic *topic = self->topic;
-    if ((is_adopted(topic) && !needs_keeping(self)) || has_other_subscriptions(topic) ||
-        has_late_messages(topic))
+    if (is_adopted(topic) || has_other_subscriptions(topic) || has_late_messages(topic))
         return self->subscription ? subscription_delete(self) : mark_store(self, 0);
-    // The schema, policies and grants of an adopted topic are not the queue's.
-    if (!is_adopted(topic) && self->cleaned_id != self->dead_id) return records_delete(self);
+    if (self->cleaned_id != self->dead_id) return records_delete(self);
     self->topic = NULL;
     self->ending.done = on_topic_deleted;
     broker_topic_end(topic, &self->ending, true);

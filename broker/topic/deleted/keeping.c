@@ -101,10 +101,6 @@ static const char *obstacle_of(const struct broker_topic *topic) {
     return NULL;
 }
 
-bool broker_keeping_is_possible(const struct broker_topic *topic) {
-    return broker_keeping_ms(topic->topics) && is_of_users(topic) && !obstacle_of(topic);
-}
-
 static void obstacle_log(const struct broker_topic *topic, const char *why) {
     rt_log_warn("broker", "a deleted topic is not kept topic=%s why=\"%s\"", topic->full, why);
 }
@@ -336,10 +332,7 @@ static void on_declaration(struct meta_record_op *op, rt_err err) {
         json_object_set_new(self->kept, "queue", broker_kept_encode(op->data));
     else if (++self->at < BROKER_QUEUE_RECORDS)
         return record_read(self, self->queue_paths[self->at], on_declaration);
-    // An adopted topic is not temporary, even if its queue is.
-    if (is_temporary &&
-        !managed_ledger_property(self->topic->log, BROKER_QUEUE_ADOPTED_PROPERTY).size)
-        return keeping_end(self, RT_EUNSUPPORTED);
+    if (is_temporary) return keeping_end(self, RT_EUNSUPPORTED);
     schemas_read(self);
 }
 

@@ -18,8 +18,6 @@ void broker_keeping_configure(struct broker_topics *topics, struct broker_keepin
 uint64_t broker_keeping_ms(const struct broker_topics *topics);  // 0: nothing is kept
 const struct broker_queue_records *broker_keeping_queues(const struct broker_topics *topics);
 
-// Whether nothing that is known before the deletion speaks against keeping the topic.
-bool broker_keeping_is_possible(const struct broker_topic *topic);
 // Before the topic closes: sets topic->keeping if the topic is worth keeping. Its cursors are then
 // stored instead of deleted.
 void broker_keeping_begin(struct broker_topic *topic);

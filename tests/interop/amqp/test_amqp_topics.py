@@ -218,9 +218,10 @@ class OtherClients(TopicCase):
         self.assertEqual(count_stored(), count)
         wait_until("all dead letters are stored", lambda: self.amqp.count(target) == count - 10)
 
-    def test_a_topic_that_was_in_use_outlives_a_queue_without_a_backlog(self):
+    def test_a_topic_that_was_in_use_outlives_the_queue(self):
         self.send_by_pulsar(self.topic, [b"earlier"])
         self.assertEqual(self.amqp.declare(self.queue).messages, 0)
+        self.publish([b"x"])
         self.amqp.call("queue.delete", queue=self.queue)
         wait_until("the subscription is gone", lambda: self.admin("GET", "/subscriptions") == [])
         reader = self.pulsar.create_reader(self.topic, pulsar.MessageId.earliest)

@@ -378,10 +378,8 @@ class Protocols(unittest.TestCase):
             self.assertEqual([channel.basic_get("tasks", True)[2] for _ in range(3)], [b"2", b"1", b"0"])
         self.assertEqual(rows_of(self.server, "amqp.expiring") + rows_of(self.server, "amqp.drained"), [])
 
-    def test_a_queue_that_was_declared_over_a_topic_returns_but_only_as_a_queue(self):
+    def test_a_queue_returns_only_as_a_queue(self):
         server = self.server
-        publish(server, "amqp.late", ["before"])
-        server.ask("POST", "schemas/public/default/amqp.late/schema", {"type": "STRING", "schema": ""})
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:
             channel = connection.channel()
             channel.confirm_delivery()
@@ -392,7 +390,6 @@ class Protocols(unittest.TestCase):
             self.assertIn("amqp.NAME", deleted(server, "amqp.late", "--as", "late", status=1))
             deleted(server, "amqp.late")
             self.assertEqual(channel.basic_get("late", True)[2], b"queued")
-        self.assertEqual(server.ask("GET", "schemas/public/default/amqp.late/schema")["type"], "STRING")
 
     def test_the_topics_of_a_deleted_tenant_return_together_and_a_dry_run_tells_the_outcome(self):
         server, tenant = self.server, {"allowedClusters": self.server.ask("GET", "clusters")}
