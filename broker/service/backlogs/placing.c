@@ -12,6 +12,8 @@
 #include "broker/storage/log/shadow_record.h"
 
 #define FORMER_PROPERTY "geminga.queueFormer"  // the topic has outlived a queue of its own
+// Its value from the restore of a queue's own topic until the next declaration.
+#define FORMER_RESTORED "restored"
 
 enum { LOADS_MAX = 7 };
 
@@ -127,8 +129,10 @@ static const char *wide_value(struct backlog_placing *self) {
 // The id 0 removes the mark.
 static void mark_store(struct backlog_placing *self, uint64_t id) {
     const struct broker_topic *topic = self->topic;
-    bool is_used = topic->subscriptions || broker_topic_is_used(topic) ||
-                   broker_ledger_list_last(managed_ledger_spans(topic->log));
+    const bool is_restored = rt_bytes_equal(managed_ledger_property(topic->log, FORMER_PROPERTY),
+                                            RT_BYTES_LITERAL(FORMER_RESTORED));
+    bool is_used = !is_restored && (topic->subscriptions || broker_topic_is_used(topic) ||
+                                    broker_ledger_list_last(managed_ledger_spans(topic->log)));
     bool ranks = id && self->priority_max;
     snprintf(self->id_text, sizeof(self->id_text), "%llu", (unsigned long long)id);
     snprintf(self->priority_text, sizeof(self->priority_text), "%d",
