@@ -18,6 +18,7 @@ gem_program(geminga ""
     backup/cmd_backup.c backup/cmd_backup_check.c
     backup/deleted_topics.c
     backup/opened_backup.c backup/topic_commits.c backup/topic_policies.c
+    backup/group_offsets.c backup/log_replay.c
     backup/topic_copy.c backup/topics_from_backup.c
     backup/cmd_restore_status.c backup/restore_dir.c
     backup/cmd_restore.c backup/cmd_restore_adopt.c backup/cmd_restore_topics.c backup/topics_plan.c

@@ -148,6 +148,7 @@ void opened_backup_close(struct opened_backup *self) {
     backup_restore_fini(&self->restore);
     rt_buf_fini(&self->found);
     rt_buf_fini(&self->commits);
+    for (size_t i = 0; i < BROKER_MIRROR_FAMILIES; i++) json_decref(self->offsets[i]);
     rt_arena_fini(&self->arena);
 }
 

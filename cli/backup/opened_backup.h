@@ -4,6 +4,7 @@
 #define GEMINGA_CLI_BACKUP_OPENED_BACKUP_H
 
 #include "broker/json.h"
+#include "broker/mirror_names.h"
 #include "broker/names.h"
 #include "broker/storage/backup/restore.h"
 #include "proto/pulsar/managed_ledger.h"
@@ -33,6 +34,7 @@ struct opened_backup {
     struct rt_buf found;
     struct rt_buf commits;  // struct broker_txn_id
     bool has_commits;
+    json_t *offsets[BROKER_MIRROR_FAMILIES];  // of group_offsets.c; NULL: not read yet
     struct rt_arena arena;
     struct rt_task task;
     struct rt_latch *ended;
@@ -71,6 +73,16 @@ rt_err opened_backup_piece(struct opened_backup *self, const struct backup_ledge
 rt_err opened_backup_last_entry(struct opened_backup *self, int64_t id, struct rt_arena *arena,
                                 struct rt_bytes *entry);
 
+// log_replay.c: gives each entry of the compacted topic with this path to `take`, until it fails.
+typedef rt_err opened_entry_fn(void *context, struct rt_bytes entry);
+rt_err opened_backup_replay(struct opened_backup *backup, const char *path, opened_entry_fn *take,
+                            void *context);
+// group_offsets.c: if the cursor, named as in its path, is a group's mirror, gives its state the
+// offset that the group had committed. Sets `*is_deleted` if that offset had been deleted.
+rt_err opened_backup_mirror_correct(struct opened_backup *backup, const struct broker_name *topic,
+                                    int32_t partition, const char *cursor,
+                                    struct proto_ml_acks *state, bool *is_deleted,
+                                    struct rt_arena *arena);
 // topic_policies.c: adds the policies of a namespace's topics to `policies`, by their full names.
 rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies);
 // topic_commits.c: adds the transactions that were committing to the record of a topic that has

@@ -91,6 +91,12 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
         if (!err && opened_backup_compacted(&cursor->state) >= 0)
             err = opened_backup_ledger(run->backup, opened_backup_compacted(&cursor->state), 0,
                                        &compacted);
+        bool is_deleted = false;
+        if (!err)
+            err = opened_backup_mirror_correct(run->backup, &run->source,
+                                               (int32_t)(part - run->parts), cursor->name,
+                                               &cursor->state, &is_deleted, &run->arena);
+        if (is_deleted) part->cursors[--part->cursor_count] = (struct copied_cursor){0};
     }
     return err;
 }

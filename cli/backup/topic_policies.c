@@ -5,7 +5,6 @@
 #include "broker/backup/renumber.h"
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
-#include "broker/own_names.h"
 #include "broker/parts/compaction/messages.h"
 #include "broker/schema.h"
 #include "broker/topic/entry.h"
@@ -19,7 +18,6 @@ struct reading {
     struct broker_name name;  // of the events' topic
     struct rt_arena arena;
     json_t *scopes[2];  // local and global, each by the topics' names
-    struct proto_ml_position compacted_upto;
     struct broker_entry_messages messages;
     struct broker_avro_schema schema;
     int64_t schema_version;  // -1: the broker's own; -2: none is parsed
@@ -89,7 +87,8 @@ static void event_take(struct reading *self, const struct broker_entry_message *
     topic_event_fini(&event);
 }
 
-static rt_err entry_take(struct reading *self, struct rt_bytes entry) {
+static rt_err entry_take(void *context, struct rt_bytes entry) {
+    struct reading *self = context;
     struct broker_entry_facts facts;
     if (broker_entry_facts(entry, &facts)) return unreadable(self);
     if (facts.is_marker) return RT_OK;
@@ -97,50 +96,6 @@ static rt_err entry_take(struct reading *self, struct rt_bytes entry) {
     rt_err err = schema_need(self);
     for (uint32_t i = 0; !err && i < self->messages.count; i++)
         event_take(self, &self->messages.items[i]);
-    return err;
-}
-
-static rt_err ledger_read_events(struct reading *self, int64_t id, int64_t entries_min,
-                                 bool is_compacted) {
-    struct backup_ledger ledger;
-    rt_err err = opened_backup_ledger(self->backup, id, entries_min, &ledger);
-    for (size_t i = 0; !err && i < ledger.piece_count; i++) {
-        struct backup_piece_reader reader;
-        struct rt_arena arena = {0};
-        struct rt_bytes entry;
-        err = opened_backup_piece(self->backup, &ledger, i, &arena, &reader);
-        while (!err && backup_piece_next(&reader, &entry)) {
-            struct proto_ml_position position;
-            if (is_compacted && broker_compacted_decode(entry, &position, &entry))
-                err = unreadable(self);
-            else if (is_compacted || id > self->compacted_upto.ledger ||
-                     reader.entry - 1 > self->compacted_upto.entry)
-                err = entry_take(self, entry);
-        }
-        rt_arena_fini(&arena);
-    }
-    return err;
-}
-
-static rt_err events_read(struct reading *self) {
-    const char *path = backup_topic_path(&self->name, &self->arena);
-    const struct opened_node *node = opened_backup_node(self->backup, path);
-    const struct opened_node *compaction = opened_backup_node(
-        self->backup, rt_arena_print(&self->arena, "%s/" BROKER_COMPACTION_CURSOR, path));
-    struct proto_ml_info info = {0};
-    struct proto_ml_cursor cursor = {0};
-    struct proto_ml_acks state = {0};
-    rt_err err = node ? opened_backup_topic(self->backup, node, &self->arena, &info) : RT_OK;
-    if (!err && compaction)
-        err = opened_backup_cursor(self->backup, compaction, &self->arena, &cursor, &state);
-    if (!err && opened_backup_compacted(&state) >= 0) {
-        self->compacted_upto = state.mark_delete;
-        err = ledger_read_events(self, opened_backup_compacted(&state), 0, true);
-    }
-    for (size_t i = 0; !err && i < info.ledger_count; i++) {
-        if (info.ledgers[i].ledger >= self->compacted_upto.ledger)
-            err = ledger_read_events(self, info.ledgers[i].ledger, info.ledgers[i].entries, false);
-    }
     return err;
 }
 
@@ -169,11 +124,12 @@ static rt_err records_read(struct reading *self, const char *space, bool is_glob
 rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies) {
     struct reading self = {.backup = backup,
                            .scopes = {json_object(), json_object()},
-                           .compacted_upto = {-1, -1},
                            .schema_version = -2};
     const char *full = rt_arena_print(&self.arena, "persistent://%s/" TOPIC_EVENTS, space);
     rt_err err = broker_name_parse(rt_bytes_of(full), &self.name) ? unreadable(&self) : RT_OK;
-    if (!err) err = events_read(&self);
+    if (!err)
+        err = opened_backup_replay(backup, backup_topic_path(&self.name, &self.arena), entry_take,
+                                   &self);
     for (int scope = 0; scope < 2 && !err; scope++) err = records_read(&self, space, scope);
     for (int scope = 0; scope < 2 && !err; scope++) {
         const char *topic;

@@ -120,7 +120,7 @@ class RestoreTopics(unittest.TestCase):
         self.server.run("backup")
 
     def await_mirror(self, topic, mirror):
-        """A mirror's first offset goes into its record at once. Later ones are stored once a minute."""
+        """A mirror's first offset goes into its record at once. Most later ones are stored once a minute."""
         path = f"/managed-ledgers/public/default/persistent/{topic}/{mirror}"
         with metadata_of(self.server) as meta:
             wait_until("the mirror is stored", lambda: meta.exists(path) and b"mirrorIsIdle" in meta.get(path)[0])
@@ -223,6 +223,27 @@ class RestoreTopics(unittest.TestCase):
         consumer = self.kafka_consumer("g")
         consumer.commit(offsets=[TopicPartition("clicks", 0, 50)], asynchronous=False)
         self.assertEqual(consumer.committed([TopicPartition("clicks", 0)], PATIENCE_S)[0].offset, 50)
+
+    def test_a_group_returns_with_its_commit_and_not_with_the_stored_mirror(self):
+        self.kafka_topic("moves")
+        self.kafka_send("moves", [b"%d" % number for number in range(10)])
+        commits = {"back": (9, 2), "forth": (1, 6), "erased": (9, 9)}
+        consumers = {group: self.kafka_consumer(group) for group in commits}
+        for group, (first, _) in commits.items():
+            consumers[group].commit(offsets=[TopicPartition("moves", 0, first)], asynchronous=False)
+            self.await_mirror("moves-partition-0", f"kafka.{group}")
+        for group, (_, last) in commits.items():
+            consumers[group].commit(offsets=[TopicPartition("moves", 0, last)], asynchronous=False)
+        admin = AdminClient(kafka_settings(self.server))
+        admin.delete_consumer_groups(["erased"])["erased"].result(PATIENCE_S)
+        self.back_up()
+        self.restore("moves", "--as", "moves2")
+        self.assertEqual({group: consumer.committed([TopicPartition("moves2", 0)], PATIENCE_S)[0].offset
+                          for group, consumer in consumers.items()},
+                         {"back": 2, "forth": 6, "erased": confluent_kafka.OFFSET_INVALID})
+        path = f"{SPACE}/moves2-partition-0/stats"
+        wait_until("the mirror has the position of the commit",
+                   lambda: self.server.ask("GET", path)["subscriptions"]["kafka.back"]["msgBacklog"])
 
     def test_a_restored_group_is_listed_and_stays_deleted(self):
         delete, admin = self.kafka_topic("views"), AdminClient(kafka_settings(self.server))
@@ -346,8 +367,10 @@ class RestoreTopics(unittest.TestCase):
             self.server.ask("PUT", f"{SPACE}/parcels/partitions", 1)
             for number in range(10):
                 wire.send("parcels", b"%d" % number).ok()
-            commit(wire, "post", "parcels", 4)
+            commit(wire, "post", "parcels", 1)
             self.await_mirror("parcels-partition-0", "rocketmq.post")
+            commit(wire, "post", "parcels", 4)
+            self.assertEqual(stored(wire, "post", "parcels"), 4)
             self.back_up()
             self.server.ask("DELETE", f"{SPACE}/parcels/partitions?force=true")
             self.restore("parcels")
