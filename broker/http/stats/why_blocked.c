@@ -257,10 +257,18 @@ static void group_explain(struct why_blocked_call *self, const json_t *group) {
         if (!rt_bytes_equal(rt_bytes_of(text_of(row, "topic")), known_as)) continue;
         json_array_foreach(self->topic.call.result, j, reason) {
             uint64_t partition = self->topic.partitions ? count_of(reason, "partition") : named;
-            if (partition == count_of(row, "partition") && reason_is(reason, BROKER_BLOCK_MIRROR))
+            if (partition != count_of(row, "partition") || !reason_is(reason, BROKER_BLOCK_MIRROR))
+                continue;
+            // The mirror may not show the last commit yet.
+            if (json_is_integer(json_object_get(row, "lag")) && !count_of(row, "lag"))
+                json_array_remove(self->topic.call.result, j--);
+            else
                 member_add(reason, group, row);
         }
     }
+    if (!json_array_size(self->topic.call.result))
+        plain_reason_add(self->topic.call.result,
+                         &(struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
 }
 
 static const struct why_listener kafka = {"kafka", "GET/group", "group", group_explain};

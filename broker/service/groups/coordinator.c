@@ -70,14 +70,15 @@ void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms) {
 // A record takes the place of the former in its queue, so that frequent commits do not starve it.
 static void mirror_follow(struct coord_stored *stored, struct coord_stored *former) {
     const struct coord_group *group = stored->group;
+    // Other regions know only the groups that have a mirror. Without members, a commit is a reset.
+    if (group->coordinator->is_started && (!former || !coord_group_has_members(group)))
+        coord_mirroring_hurry(group->coordinator);
     if (former && rt_list_is_linked(&former->mirror_link))
         return rt_list_insert_before(&former->mirror_link, &stored->mirror_link);
     if (group->coordinator->is_started && !group->groups->protocol.has_mirrors) return;
     if (!former || coord_stored_offset(former, COORD_SECTION_OFFSETS).offset !=
                        coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset)
         coord_stored_mirror_later(stored);
-    // Other regions know only the groups that have a mirror.
-    if (!former) coord_mirroring_hurry(group->coordinator);
 }
 
 // RECORDS
@@ -153,8 +154,10 @@ rt_err coord_machine_apply(struct coord_machine *coordinator, const struct broke
         record->value.size ? record_add(group, &key, record->value) : NULL;
     if (stored && key.section == COORD_SECTION_OFFSETS) mirror_follow(stored, former);
     if (stored && key.section == COORD_SECTION_UNMIRRORED) coord_stored_mirror_later(stored);
-    if (key.section == COORD_SECTION_EMPTINESS && coordinator->is_started)
+    if (key.section == COORD_SECTION_EMPTINESS && coordinator->is_started) {
         coord_group_mirror_later(group, 0);
+        coord_mirroring_hurry(coordinator);
+    }
     if (former) record_free(group, key.section, former);
     return RT_OK;
 }

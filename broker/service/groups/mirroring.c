@@ -13,7 +13,7 @@ struct coord_mirroring {
     struct rt_list sendings;
     size_t sending_count, round_moves;
     struct rt_timer timer;
-    uint64_t rested_ns;  // when the pause for the moves of the last round ends
+    uint64_t rested_ns;  // when the pause for the last moves ends
     bool hurries;
 };
 
@@ -114,8 +114,11 @@ static void sending_start(struct coord_mirroring *mirroring, const struct coord_
 }
 
 static void round_later(struct coord_mirroring *mirroring) {
-    uint64_t pause_ms = mirroring->hurries ? HURRIED_MS : PAUSE_MS;
-    rt_timer_at(&mirroring->timer, mirroring->rested_ns + pause_ms * RT_NS_PER_MS);
+    const uint64_t now_ns = rt_loop_now(mirroring->coordinator->groups->loop);
+    const uint64_t rested_ns = mirroring->rested_ns;
+    rt_timer_at(&mirroring->timer, mirroring->hurries ? rested_ns + HURRIED_MS * RT_NS_PER_MS
+                                                      : (rested_ns > now_ns ? rested_ns : now_ns) +
+                                                            PAUSE_MS * RT_NS_PER_MS);
 }
 
 static void round_continue(struct coord_mirroring *mirroring) {
@@ -132,8 +135,9 @@ static void round_continue(struct coord_mirroring *mirroring) {
                           offset ? COORD_SECTION_OFFSETS : COORD_SECTION_UNMIRRORED);
     }
     if (mirroring->sending_count) return;
-    mirroring->rested_ns = rt_loop_now(mirroring->coordinator->groups->loop) +
-                           mirroring->round_moves * PAUSE_PER_MOVE_MS * RT_NS_PER_MS;
+    if (mirroring->round_moves)
+        mirroring->rested_ns = rt_loop_now(mirroring->coordinator->groups->loop) +
+                               mirroring->round_moves * PAUSE_PER_MOVE_MS * RT_NS_PER_MS;
     round_later(mirroring);
 }
 
@@ -158,7 +162,7 @@ void coord_mirroring_start(struct coord_machine *coordinator) {
     rt_list_init(&mirroring->due);
     rt_list_init(&mirroring->sendings);
     rt_timer_init(&mirroring->timer, coordinator->groups->loop, round_fire, "groups.mirrors");
-    round_continue(mirroring);
+    rt_timer_after(&mirroring->timer, 0);  // a crash may have undone moves
 }
 
 void coord_mirroring_stop(struct coord_machine *coordinator) {

@@ -58,11 +58,13 @@ static void move_end(struct move *move, rt_err err) {
 // A commit for another cluster may have waited for this move, or for the members to leave.
 static void state_set(struct move *move, struct broker_subscription *mirror) {
     const int64_t shown = broker_mirror_state(mirror).offset;
+    const bool has_stopped = move->state.is_idle && !broker_mirror_state(mirror).is_idle;
     const bool was_restored = broker_mirror_is_restored(mirror);
     broker_mirror_set_state(mirror, move->state);
     if (was_restored) managed_cursor_set_number(mirror->cursor, BROKER_RESTORED_MIRROR, NULL);
-    // A restore takes the stored offset for the group's. That may lag, but not be missing or ahead.
-    if (was_restored || shown < 0 || move->state.offset < shown) {
+    // After a crash the stored offset shows until the coordinator has started. It may lag while the
+    // group consumes, but not be missing or ahead.
+    if (was_restored || has_stopped || shown < 0 || move->state.offset < shown) {
         managed_cursor_pin_numbers(mirror->cursor);
         replication_cursor_flush(mirror->cursor);
     }
@@ -120,7 +122,7 @@ static bool needs_reset(const struct move *move, const struct broker_subscriptio
     const uint64_t ordinal = move->query.answer.ordinal;
     if (ordinal >= broker_subscription_acks(mirror)->done) return false;
     return move->state.offset < broker_mirror_state(mirror).offset ||
-           replication_mirror_is_displaced(mirror) ||
+           replication_mirror_is_displaced(mirror) || broker_mirror_is_restored(mirror) ||
            !managed_ledger_reads_tiered(mirror->topic->log, ordinal + 1);
 }
 
@@ -178,7 +180,9 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (mirror ? !mirror->is_mirror : HASH_COUNT(topic->subscriptions) >= BROKER_MIRRORS_MAX)
         return move_end(move, RT_OK);
     if (move->state.offset < 0) return mirror_remove(move, mirror);
-    if (mirror && broker_mirror_state(mirror).offset == move->state.offset)
+    // A restore corrects the offset of a mirror, but not its position.
+    if (mirror && broker_mirror_state(mirror).offset == move->state.offset &&
+        !broker_mirror_is_restored(mirror))
         return state_set(move, mirror);
     // A position that travels has to be exact, or the group would read records twice elsewhere.
     // It must not pass deleted records either, which another cluster may still have.

@@ -14,7 +14,7 @@ from unittest import mock
 
 import pika
 import pulsar
-from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition, admin
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition, admin
 
 from tests.interop.rocketmq import test_rocketmq_pop
 from tests.interop.support import rocketmq_wire
@@ -308,6 +308,33 @@ class OnStandalone(Commands):
         self.assertIn("all its topics", self.refusal("groups", "delete", group, "-t", self.name))
         self.text("groups", "delete", group)
         wait_until("the group is gone", lambda: not self.groups())
+
+    def test_a_kafka_group_is_described_and_reset_on_partitions_without_a_commit(self):
+        self.text("topics", "create", self.name, "-p", 2)
+        self.kafka_send(self.name, [{"value": "v", "partition": number % 2} for number in range(10)])
+        self.kafka_commit(self.name, self.name, 5)
+
+        def rows():
+            return [(row["partition"], row.get("offset"), row["endOffset"])
+                    for row in self.json("groups", "describe", self.name)["partitions"]]
+
+        self.assertEqual(rows(), [(0, 5, 5), (1, None, 5)])
+        self.text("groups", "reset", self.name, "--shift-by", "-1", "--execute")
+        self.assertEqual(rows(), [(0, 4, 5), (1, None, 5)])
+        self.text("groups", "reset", self.name, "--to", "latest", "--execute")
+        self.assertEqual(rows(), [(0, 5, 5), (1, 5, 5)])
+
+    def test_a_kafka_group_that_has_just_committed_all_records_is_not_blocked(self):
+        self.text("topics", "create", self.name, "-p", 1)
+        self.kafka_send(self.name, [{"value": "v"}] * 5)
+        consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": self.name, "log_level": 0,
+                             "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+        self.addCleanup(consumer.close)
+        consumer.subscribe([self.name])
+        consumer.commit(consumer.poll(START_TIMEOUT_S), asynchronous=False)
+        wait_until("the lag", lambda: self.lags() == {("kafka", self.name): 4})
+        consumer.commit(offsets=[TopicPartition(self.name, 0, 5)], asynchronous=False)
+        self.assertNotIn("has not committed", self.text("groups", "describe", self.name))
 
     def test_a_queue_is_a_group(self):
         queue, empty = f"{self.name} a/b", f"{self.name}-empty"

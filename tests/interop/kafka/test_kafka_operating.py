@@ -132,7 +132,7 @@ class Operating(unittest.TestCase):
                                                            "--execute", status=1))
         for number, (words, offsets) in enumerate((
                 ((*every, "--shift-by", "5"), [12, 25, 50]), ((*every, "--shift-by", "-20"), [5, 5, 30]),
-                ((*every, "--to-earliest"), [5, 0, 0]), ((*whole, "--to-offset", "3"), [5, 3, 3, 3]),
+                ((*every, "--to-earliest"), [5, 0, 0, 0]), ((*whole, "--to-offset", "3"), [5, 3, 3, 3]),
                 ((*whole, "--to-datetime", at(31)), [31] * 4), ((*whole, "--to-datetime", at(999)), [50] * 4),
                 ((*whole, "--to-offset", "9"), [9] * 4), ((*every, "--to-offset", "999"), [50] * 4))):
             before = self.committed()

@@ -345,6 +345,30 @@ static void produce(void) {
     rt_buf_fini(&bytes);
 }
 
+Test(sim_kafka_groups, a_mirror_follows_a_group_without_members_at_once_and_survives_a_crash) {
+    begin(5, NULL);
+    for (int i = 0; i < 3; i++) produce();
+    join();
+    cr_assert_eq(commit("g", 1), 0);
+    cluster_pass_ms(3000);
+    cr_assert_eq(commit("g", 3), 0);
+    leave();
+    cluster_pass_ms(200);
+    cr_expect_eq(mirrored(), 3);
+    broker_restart(cluster_owner(TOPIC));
+    produce();
+    cr_expect_eq(mirrored(), 3);
+    cr_assert_eq(fetch(), 3);
+    member = RT_BYTES_LITERAL("");
+    generation = -1;
+    for (int64_t offset = 0; offset < 3; offset++) {
+        cr_assert_eq(commit("g", offset), 0);
+        cluster_pass_ms(200);
+        cr_expect_eq(mirrored(), offset);
+    }
+    end();
+}
+
 static const struct broker_uncommitted *uncommitted(void) {
     return broker_uncommitted_next(cluster_topic(cluster_owner(TOPIC), TOPIC), NULL);
 }

@@ -170,6 +170,35 @@ void kafka_job_find_group(struct kafka_job *job, kafka_job_step *then) {
     coordinator_ask(job, offsets_fetch);
 }
 
+static void missing_rows_add(struct kafka_job *job) {
+    json_t *all = job->rows;
+    job->rows = json_incref(json_object_get(job->kept, "known"));
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *row = json_array_get(all, i);
+        if (job->owners[i].size && !kafka_job_committed_row(job, row))
+            row_add(job, kafka_row_topic(row), kafka_row_number(row, "partition"), -1);
+    }
+    json_decref(all);
+    kafka_rows_locate(job, job->found);
+}
+
+void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then) {
+    if (kafka_job_group_shares(job)) return kafka_rows_locate(job, then);
+    json_t *known = job->rows, *topics = json_object();
+    json_object_set_new(job->kept, "known", known);
+    job->rows = json_array();
+    for (size_t i = 0; i < json_array_size(known); i++) {
+        const json_t *row = json_array_get(known, i);
+        const char *topic = broker_json_text_of(row, "topic");
+        if (json_object_get(topics, topic)) continue;
+        json_object_set_new(topics, topic, json_true());
+        json_array_append_new(job->rows, kafka_row_new(rt_bytes_of(topic), KAFKA_ALL_PARTITIONS));
+    }
+    json_decref(topics);
+    job->found = then;
+    kafka_rows_locate(job, missing_rows_add);
+}
+
 // DESCRIBING
 
 // As in Kafka's tools, the lag leaves out partitions without a commit. Without any there is none.
@@ -247,7 +276,7 @@ static void group_describe(struct kafka_job *job) {
         member_describe(job, json_array_get(members, i));
     for (size_t i = 0; shown[i]; i++) member_copy(job->answer, group, shown[i]);
     member_copy(job->answer, job->kept, "complete");
-    kafka_rows_locate(job, ends_ask);
+    kafka_job_locate_group(job, ends_ask);
 }
 
 void kafka_job_describe_group(struct kafka_job *job) {

@@ -158,6 +158,9 @@ static void group_check(struct kafka_job *job) {
         json_array_clear(job->rows);
         json_array_extend(job->rows, reset->chosen);
     }
+    // A shift needs an offset, so it is for the partitions that have one.
+    if (json_array_size(job->rows) && !job->topic && reset->target != BY_SHIFT)
+        return kafka_job_locate_group(job, starts_ask);
     if (json_array_size(job->rows)) return kafka_rows_locate(job, starts_ask);
     if (!group) return kafka_job_fail(job, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
     kafka_job_refuse(job, BROKER_MANAGE_INVALID, "The group has no offsets. Name a topic");
