@@ -1,4 +1,5 @@
 #include "tests/sim/system/amqp/rules.h"
+#include "tests/sim/system/standby/pair.h"
 
 #include "broker/listeners/amqp/link/links.h"
 #include "proto/amqp/tables.h"
@@ -291,7 +292,10 @@ static void letter_check(const struct task *task, struct rt_bytes reason) {
         {"rejected",
          before->was_rejected && (flow->second != RETURNS || has_waited(task, RETRY_WAIT_MS)),
          flow->second == RETURNS ? AMQP_REACHED_RETRY : AMQP_REACHED_REJECTED},
-        {"expired", flow->ttl_ms && has_waited(task, lifetime_ms(task)), AMQP_REACHED_EXPIRED},
+        {"expired",
+         flow->ttl_ms &&
+             (has_waited(task, lifetime_ms(task)) || pair_clock_jump_ms() >= lifetime_ms(task)),
+         AMQP_REACHED_EXPIRED},
         {"maxlen", flow->length_max > 0, AMQP_REACHED_MAXLEN},
         {"delivery_limit", flow->delivery_limit > 0, AMQP_REACHED_EXHAUSTED}};
     unsigned i = 0;

@@ -276,6 +276,11 @@ unsigned pair_deadline_shift_ms(void) {
     return has_deadlines && are_clocks_apart() ? CLOCKS_APART_S * 1000 : 0;
 }
 
+unsigned pair_clock_jump_ms(void) {
+    return are_clocks_apart() && run.verdict->standby_reached[PAIR_SWITCHED] ? CLOCKS_APART_S * 1000
+                                                                             : 0;
+}
+
 void pair_create(void) {
     region_create(WEST);
     if (are_clocks_apart())

@@ -30,6 +30,8 @@ const char *pair_token_header(void);
 // Delays and expiry follow the clock of the cluster that serves, so they may end this much earlier
 // or later. 0 in a run without them, or with equal clocks.
 unsigned pair_deadline_shift_ms(void);
+// How far the clock of the serving cluster may have jumped: 0 before the first switch.
+unsigned pair_clock_jump_ms(void);
 void pair_create(void);  // the servers of the standby
 void pair_found(void);   // starts them, and begins the seed
 // Calls a route below /admin/v2/standby once. Returns the status.
