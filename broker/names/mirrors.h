@@ -48,6 +48,14 @@ static inline struct rt_bytes broker_mirror_group_name(struct rt_bytes mirror) {
     return traits ? rt_bytes_skip(mirror, strlen(traits->prefix)) : mirror;
 }
 
+// The mirror of a group of another namespace ends in "TENANT/NAMESPACE/GROUP". So may the name of
+// a group in the topic's own namespace.
+static inline bool broker_mirror_may_be_foreign(struct rt_bytes mirror) {
+    size_t slashes = 0;
+    for (size_t i = 0; i < mirror.size; i++) slashes += mirror.data[i] == '/';
+    return slashes > 1;
+}
+
 // The mirror of the log start in a replicated topic (broker/service/mirrors/log_start.h).
 #define BROKER_LOG_START_MIRROR "geminga.logStart"
 

@@ -39,6 +39,7 @@ static bool log_take(struct deleted_call *self, json_t *kept, struct deleted_log
     log->path = call->steps.path;
     log->version = call->steps.record.version;
     log->changed_ms = call->steps.record.changed_ms;
+    log->deleted_ms = self->names.items[self->at].deleted_ms;
     log->kept = kept;
     log->has_returned = json_object_get(kept, "returnedAs") != NULL;
     rt_err err = broker_name_of_managed(rt_bytes_of(rt_json_text_of(kept, "name")), &full);

@@ -22,6 +22,7 @@ struct deleted_log {
     const char *path;  // of its record
     int32_t version;
     int64_t changed_ms;  // of its record; its return is the only change
+    uint64_t deleted_ms;
     json_t *kept;        // borrowed from `held`
     struct broker_name former, target;
     struct broker_kept_log content;
@@ -55,6 +56,7 @@ struct deleted_call {
     const struct meta_record_arguments *changes;
     size_t change_count;
     int32_t root_version;  // of the root of all topics, from before the namespace was checked
+    bool is_foreign;       // the current group is taken for one of another namespace
     unsigned tries;
     rt_err err;
 

@@ -4,6 +4,7 @@
 #include "broker/auth/origin_notes.h"
 #include "broker/catalog/policies/policies.h"
 #include "broker/http/deleted/deleted.h"
+#include "broker/names/mirrors.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/storage/log/origin.h"
@@ -11,6 +12,7 @@
 #include "proto/zookeeper/zookeeper_path.h"
 
 enum { ORIGINS_PAUSE_MS = 10, ORIGINS_TRIES = 2000, GROUP_PAUSE_MS = 250, GROUP_TRIES = 40 };
+enum { CLOCK_MARGIN_MS = 5000 };  // between a coordinator and the owner of a topic
 
 static const struct managed_context *context_of(const struct deleted_call *self) {
     return &self->call.site->topics->storage->context;
@@ -61,12 +63,25 @@ static void kept_delete(struct admin_call *call, rt_err err) {
 }
 
 // GROUPS. A coordinator that has an offset for this id of the topic keeps it. Otherwise it commits
-// the one that the group's mirror showed.
+// the one that the group's mirror showed. A mirror may have missed a reset, so the coordinator is
+// first asked for the group's last commit on the deleted topic.
 
 static void group_next(struct rt_timer *timer);
 
 static json_t *groups_of(const struct deleted_call *self) {
     return json_object_get(self->logs[self->at].kept, "groups");
+}
+
+static const char *mirror_of(const struct deleted_call *self) {
+    return json_object_iter_key(json_object_iter(groups_of(self)));
+}
+
+static json_t *offset_of(const struct deleted_call *self) {
+    return json_object_iter_value(json_object_iter(groups_of(self)));
+}
+
+static void group_drop(struct deleted_call *self) {
+    json_object_del(groups_of(self), rt_arena_text(self->call.arena, rt_bytes_of(mirror_of(self))));
 }
 
 static void on_group(struct broker_remote_call *remote, const struct broker_refusal *refusal,
@@ -83,37 +98,67 @@ static void on_group(struct broker_remote_call *remote, const struct broker_refu
                             "The topic is back, but its groups may lack their offsets: %s. Repeat "
                             "the restore",
                             refusal->why);
-    void *first = json_object_iter(groups_of(self));
-    const char *mirror = rt_arena_text(self->call.arena, rt_bytes_of(json_object_iter_key(first)));
     const struct broker_name *log = &self->logs[self->at].target;
     if (has_offset)
         self->tries = 0;
     else
         deleted_note(self, rt_arena_print(self->call.arena,
                                           "The group %s did not take its offset %lld of %.*s",
-                                          mirror, json_integer_value(json_object_iter_value(first)),
+                                          mirror_of(self), json_integer_value(offset_of(self)),
                                           (int)log->local.size, (const char *)log->local.data));
-    json_object_del(groups_of(self), mirror);
+    group_drop(self);
     group_next(&self->pause);
+}
+
+static bool group_recall(struct deleted_call *self, bool is_foreign);
+
+static void on_recalled(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                        struct rt_bytes answer) {
+    struct deleted_call *self = rt_container_of(remote, struct deleted_call, remote);
+    if (refusal) return on_group(remote, refusal, answer);
+    if (!goes_on(self, RT_OK)) return;
+    struct rt_reader reader = rt_reader_over(answer);
+    (void)rt_read_u8(&reader);
+    const int64_t last = (int64_t)rt_read_be64(&reader);
+    const uint64_t committed_ms = rt_read_be64(&reader);
+    const bool has_committed = !rt_reader_failed(&reader);
+    // A name alone must not give an offset to a group of another namespace.
+    if (!has_committed && self->is_foreign && group_recall(self, false)) return;
+    // A later commit is one on a successor of the topic.
+    const bool is_own = committed_ms <= self->logs[self->at].deleted_ms + CLOCK_MARGIN_MS;
+    if (has_committed && is_own && last >= 0 && last < json_integer_value(offset_of(self)))
+        json_integer_set(offset_of(self), last);
+    self->remote = (struct broker_remote_call){.done = on_group};
+    if (broker_mirror_offer(self->call.steps.service, &self->remote, &self->logs[self->at].target,
+                            mirror_of(self), self->is_foreign, json_integer_value(offset_of(self))))
+        return;
+    pause_begin(self, group_next, GROUP_PAUSE_MS);
+}
+
+static bool group_recall(struct deleted_call *self, bool is_foreign) {
+    self->is_foreign = is_foreign;
+    self->remote = (struct broker_remote_call){.done = on_recalled};
+    return broker_mirror_recall(self->call.steps.service, &self->remote,
+                                &self->logs[self->at].former, mirror_of(self), is_foreign);
+}
+
+static bool may_be_foreign(const struct deleted_call *self) {
+    const struct rt_bytes group = broker_mirror_group_name(rt_bytes_of(mirror_of(self)));
+    const struct rt_bytes space = broker_name_namespace(&self->former);
+    return broker_mirror_may_be_foreign(group) &&
+           !(rt_bytes_starts_with(group, space) && group.data[space.size] == '/');
 }
 
 static void group_next(struct rt_timer *timer) {
     struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
-    struct broker_service *service = self->call.steps.service;
     if (!goes_on(self, RT_OK)) return;
     while (self->at < self->count) {
-        void *first = json_object_iter(groups_of(self));
-        if (!first) {
+        if (!json_object_size(groups_of(self)))
             self->at++;
-            continue;
-        }
-        const char *mirror =
-            rt_arena_text(self->call.arena, rt_bytes_of(json_object_iter_key(first)));
-        self->remote = (struct broker_remote_call){.done = on_group};
-        if (broker_mirror_offer(service, &self->remote, &self->logs[self->at].target, mirror,
-                                json_integer_value(json_object_iter_value(first))))
+        else if (group_recall(self, may_be_foreign(self)))
             return;
-        json_object_del(groups_of(self), mirror);
+        else
+            group_drop(self);
     }
     self->at = 0;
     kept_delete(&self->call, RT_OK);

@@ -12,6 +12,7 @@
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/http/call/topic_room.h"
 #include "broker/http/region/region.h"
+#include "broker/names/mirrors.h"
 #include "broker/names/restored_topics.h"
 #include "broker/names/staging_topics.h"
 #include "broker/parts/replication/shadow_access.h"
@@ -417,8 +418,10 @@ static void offset_offer(struct rt_timer *timer) {
     if (self->tries++ == OFFERS_MAX)
         return admin_refuse(call, 503, "The coordinator of the group does not answer");
     self->remote = (struct broker_remote_call){.done = on_offered};
-    if (!broker_mirror_offer(call->steps.service, &self->remote, &self->name,
-                             rt_json_text_of(call->body, "mirror"),
+    // If the name may be that of two groups, the mirror tells its offset to the one that asks.
+    const char *mirror = rt_json_text_of(call->body, "mirror");
+    if (broker_mirror_may_be_foreign(rt_bytes_of(mirror)) ||
+        !broker_mirror_offer(call->steps.service, &self->remote, &self->name, mirror, false,
                              admin_restored_number(call, "offset")))
         admin_reply_json(call, json_object());
 }

@@ -81,12 +81,30 @@ static void offset_change(struct arrival *self, struct coord_group *group,
     if (coord_changes_store(changes, &self->write)) arrival_end(&self->write, &busy);
 }
 
+static void recall_answer(struct arrival *self, struct coord_group *group,
+                          const struct coord_topic *topic) {
+    const struct coord_offset wanted = {.topic = self->commit.topic,
+                                        .partition = (int32_t)self->commit.partition};
+    struct coord_offset last;
+    if (!coord_group_offset(group, &wanted, &last)) return arrival_end(&self->write, NULL);
+    if (topic->presence == COORD_TOPIC_UNDECIDED) return arrival_end(&self->write, &busy);
+    uint8_t answer[1 + 2 * sizeof(uint64_t)];
+    struct rt_writer writer = rt_writer_over(answer, sizeof(answer));
+    rt_write_u8(&writer, (uint8_t)self->verdict);
+    rt_write_be64(&writer,
+                  (uint64_t)(coord_topic_has_id(topic, &last.topic_id) ? -1 : last.offset));
+    rt_write_be64(&writer, last.committed_ms);
+    broker_remote_answer(self->request, NULL, RT_BYTES(answer, sizeof(answer)));
+    arrival_free(self);
+}
+
 static void on_topic(struct coord_lookup *lookup) {
     struct arrival *self = rt_container_of(lookup, struct arrival, lookup);
     const struct broker_mirror_commit *commit = &self->commit;
     const struct coord_topic *topic = lookup->topics;
     struct coord_group *group = coord_group_open(self->request->state, self->request->key);
     rt_list_remove(&self->link);
+    if (commit->act == BROKER_MIRROR_RECALLS) return recall_answer(self, group, topic);
     if (topic->presence == COORD_TOPIC_UNDECIDED || coord_group_is_former(group))
         return arrival_end(&self->write, &busy);
     if (topic->presence != COORD_TOPIC_EXISTS || commit->partition >= topic->partitions ||
@@ -123,12 +141,15 @@ static void arrival_run(struct broker_remote_request *request) {
     self->verdict = BROKER_MIRROR_UNCHANGED;
     rt_list_push_back(&coordinator->arrivals, &self->link);
     if (!broker_mirror_commit_decode(request->bytes, &self->commit) ||
-        memchr(self->commit.topic.data, '/', self->commit.topic.size))
+        (self->commit.shown != BROKER_MIRROR_SHOWN_RESTORED &&
+         memchr(self->commit.topic.data, '/', self->commit.topic.size)))
         return arrival_end(&self->write, &malformed);
     const struct coord_group *group = coord_group_open(coordinator, request->key);
     if (!group) return arrival_end(&self->write, NULL);  // no group can have this name
     self->key = (struct coord_topic_key){.name = self->commit.topic,
                                          .partitions_min = self->commit.partition + 1};
+    // A cache may still have the deleted topic. No topic has this id, so the cache is not believed.
+    if (self->commit.act == BROKER_MIRROR_RECALLS) self->key.id.bytes[0] = 1;
     self->lookup =
         (struct coord_lookup){.space = rt_arena_optional_text(&self->arena, group->space),
                               .keys = &self->key,

@@ -70,15 +70,16 @@ void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms) {
 // A record takes the place of the former in its queue, so that frequent commits do not starve it.
 static void mirror_follow(struct coord_stored *stored, struct coord_stored *former) {
     const struct coord_group *group = stored->group;
+    const int64_t offset = coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset;
+    const int64_t before = former ? coord_stored_offset(former, COORD_SECTION_OFFSETS).offset : -1;
     // Other regions know only the groups that have a mirror. Without members, a commit is a reset.
-    if (group->coordinator->is_started && (!former || !coord_group_has_members(group)))
+    if (group->coordinator->is_started &&
+        (!former || offset < before || !coord_group_has_members(group)))
         coord_mirroring_hurry(group->coordinator);
     if (former && rt_list_is_linked(&former->mirror_link))
         return rt_list_insert_before(&former->mirror_link, &stored->mirror_link);
     if (group->coordinator->is_started && !group->groups->protocol.has_mirrors) return;
-    if (!former || coord_stored_offset(former, COORD_SECTION_OFFSETS).offset !=
-                       coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset)
-        coord_stored_mirror_later(stored);
+    if (!former || offset != before) coord_stored_mirror_later(stored);
 }
 
 // RECORDS

@@ -27,13 +27,13 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
     commit->born_min_ms = (int64_t)rt_read_be64(&reader);
     commit->partition = rt_read_be32(&reader);
     commit->topic = rt_read_rest(&reader);
-    return commit->topic.size && act <= BROKER_MIRROR_REMOVES && commit->partition < INT32_MAX &&
+    return commit->topic.size && act <= BROKER_MIRROR_RECALLS && commit->partition < INT32_MAX &&
            (act != BROKER_MIRROR_COMMITS || commit->offset >= 0);
 }
 
 // Takes the topic and the partition from `topic`.
 static void commit_send(struct broker_service *service, struct broker_remote_call *call,
-                        const struct broker_name *topic, const char *mirror,
+                        const struct broker_name *topic, const char *mirror, bool is_foreign,
                         const struct broker_mirror_commit *commit) {
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
     const bool is_of_kafka = traits == broker_mirror_traits(BROKER_MIRRORS_OF_KAFKA);
@@ -41,14 +41,24 @@ static void commit_send(struct broker_service *service, struct broker_remote_cal
     struct rt_arena arena = {0};
     struct rt_buf key = {0}, bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);
-    rt_buf_append(&key, broker_name_namespace(topic));
-    rt_buf_print(&key, " %s", mirror + strlen(traits->prefix));
+    const char *group = mirror + strlen(traits->prefix);
+    struct rt_bytes space = broker_name_namespace(topic);
+    if (is_foreign) {
+        space = RT_BYTES(group, (size_t)(strchr(strchr(group, '/') + 1, '/') - group));
+        group += space.size + 1;
+    }
+    rt_buf_append(&key, space);
+    rt_buf_print(&key, " %s", group);
     rt_write_u8(&writer, (uint8_t)commit->act);
     rt_write_u8(&writer, 0);
     rt_write_be64(&writer, (uint64_t)commit->shown);
     rt_write_be64(&writer, (uint64_t)commit->offset);
     rt_write_be64(&writer, (uint64_t)commit->born_min_ms);
     rt_write_be32(&writer, topic->partition < 0 ? 0 : (uint32_t)topic->partition);
+    if (!rt_bytes_equal(space, broker_name_namespace(topic))) {
+        rt_write_bytes(&writer, broker_name_namespace(topic));
+        rt_write_u8(&writer, '/');
+    }
     rt_write_bytes(&writer, is_of_kafka ? broker_kafka_name_of(local, &arena) : local);
     call->handler = traits->commit_handler;
     call->key = rt_buf_bytes(&key);
@@ -59,13 +69,27 @@ static void commit_send(struct broker_service *service, struct broker_remote_cal
     rt_arena_fini(&arena);
 }
 
-bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
-                         const struct broker_name *topic, const char *mirror, int64_t offset) {
+static bool has_coordinator(const struct broker_service *service, const char *mirror) {
     const struct broker_mirror_traits *traits = broker_mirror_traits_of(rt_bytes_of(mirror));
+    return traits && broker_remote_has_handler(service, traits->commit_handler);
+}
+
+bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
+                         const struct broker_name *topic, const char *mirror, bool is_foreign,
+                         int64_t offset) {
     const struct broker_mirror_commit commit = {
         .act = BROKER_MIRROR_COMMITS, .shown = BROKER_MIRROR_SHOWN_RESTORED, .offset = offset};
-    if (!traits || !broker_remote_has_handler(service, traits->commit_handler)) return false;
-    commit_send(service, call, topic, mirror, &commit);
+    if (!has_coordinator(service, mirror)) return false;
+    commit_send(service, call, topic, mirror, is_foreign, &commit);
+    return true;
+}
+
+bool broker_mirror_recall(struct broker_service *service, struct broker_remote_call *call,
+                          const struct broker_name *topic, const char *mirror, bool is_foreign) {
+    const struct broker_mirror_commit commit = {.act = BROKER_MIRROR_RECALLS,
+                                                .shown = BROKER_MIRROR_SHOWN_RESTORED};
+    if (!has_coordinator(service, mirror)) return false;
+    commit_send(service, call, topic, mirror, is_foreign, &commit);
     return true;
 }
 
@@ -146,7 +170,7 @@ static void coordinator_ask(struct committing *self, const struct broker_subscri
             ? broker_namespace_sharing(&topic->topics->spaces, &topic->name).began_ms
             : 0;
     self->call = (struct broker_remote_call){.done = on_verdict};
-    commit_send(self->service, &self->call, &topic->name, mirror->name, &commit);
+    commit_send(self->service, &self->call, &topic->name, mirror->name, false, &commit);
 }
 
 // In front of the log there may be compacted records, of which nothing is known to be consumed.

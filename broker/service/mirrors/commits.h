@@ -15,9 +15,10 @@ enum broker_mirror_act {
     BROKER_MIRROR_CHECKS,   // only compares
     BROKER_MIRROR_RENEWS,   // the offset must not expire
     BROKER_MIRROR_COMMITS,  // unless the group has members
-    BROKER_MIRROR_REMOVES   // likewise
+    BROKER_MIRROR_REMOVES,  // likewise
+    BROKER_MIRROR_RECALLS   // see broker_mirror_recall
 };
-// The only byte of an answer.
+// The first byte of an answer. Only a recall has more.
 enum broker_mirror_verdict {
     BROKER_MIRROR_CHANGED,    // and stored; a move follows
     BROKER_MIRROR_UNCHANGED,  // there is nothing to do, or the group has members
@@ -35,7 +36,7 @@ struct broker_mirror_commit {
     int64_t offset;
     int64_t born_min_ms;  // a group from before this time is another one than is meant
     uint32_t partition;
-    struct rt_bytes topic;  // in the namespace of the group: Kafka's name, or else the local one
+    struct rt_bytes topic;  // as in struct coord_offset
 };
 // The result borrows the bytes.
 bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit);
@@ -43,8 +44,15 @@ bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_com
 struct broker_remote_call;
 // Has the coordinator of a mirror's group commit an offset, unless the group has one for the topic.
 // The caller has set `done`. Returns false if the name is no group's, or its listener is off.
+// `is_foreign`: the name has the group's namespace (broker_mirror_may_be_foreign).
 bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
-                         const struct broker_name *topic, const char *mirror, int64_t offset);
+                         const struct broker_name *topic, const char *mirror, bool is_foreign,
+                         int64_t offset);
+// Asks in the same way for the group's last commit under the name of a deleted topic. If there is
+// one, the verdict is followed by its be64 offset and be64 time. The offset is -1 if the commit is
+// for a topic that exists.
+bool broker_mirror_recall(struct broker_service *service, struct broker_remote_call *call,
+                          const struct broker_name *topic, const char *mirror, bool is_foreign);
 
 // A handler at the owner of a topic. A call has the name of a mirror. The answer is a be64: where a
 // group without an offset goes on, if a position from another cluster awaits its commit; else -1.

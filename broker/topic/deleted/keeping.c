@@ -6,8 +6,11 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/origins.h"
 #include "broker/catalog/schemas/schemas.h"
+#include "broker/names/mirrors.h"
+#include "broker/names/restored_topics.h"
 #include "broker/names/staging_topics.h"
 #include "broker/records/partitions.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/kept/kept.h"
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/rows.h"
@@ -105,10 +108,17 @@ static void obstacle_log(const struct broker_topic *topic, const char *why) {
     rt_log_warn("broker", "a deleted topic is not kept topic=%s why=\"%s\"", topic->full, why);
 }
 
+// Such a mirror tells its offset by itself, and no coordinator knows which group its name means.
+static bool awaits_its_group(const struct broker_subscription *mirror) {
+    int64_t mark = 0;
+    return broker_mirror_may_be_foreign(rt_bytes_of(mirror->name)) &&
+           managed_cursor_number(mirror->cursor, BROKER_RESTORED_MIRROR, &mark);
+}
+
 static json_t *groups_of(const struct broker_topic *topic) {
     json_t *groups = json_object();
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
-        if (at->is_mirror && broker_mirror_state(at).offset >= 0)
+        if (at->is_mirror && broker_mirror_state(at).offset >= 0 && !awaits_its_group(at))
             json_object_set_new(groups, at->name, json_integer(broker_mirror_state(at).offset));
     }
     return groups;

@@ -298,6 +298,47 @@ class Protocols(unittest.TestCase):
             resource = admin.ConfigResource("topic", name)
             self.assertEqual(client.describe_configs([resource])[resource].result()["retention.ms"].value, "7777777")
 
+    def test_a_group_of_kafka_returns_with_a_reset_that_its_mirror_has_missed(self):
+        server, client = self.server, admin.AdminClient(self.kafka)
+        client.create_topics([admin.NewTopic("rewound", 1)])["rewound"].result()
+        self.kafka_fill("rewound")
+        server.ask("DELETE", f"{TOPICS}/rewound/partitions?force=true")
+        with metadata_of(server) as meta:
+            for path in (f"{KEPT}/{name}" for name in meta.get_children(KEPT)):
+                kept = json.loads(meta.get(path)[0])
+                if kept["name"].endswith("/rewound-partition-0"):
+                    self.assertEqual(kept["groups"], {"kafka.g": 3})
+                    meta.set(path, json.dumps(kept | {"groups": {"kafka.g": 4}}).encode())
+                    break
+            else:
+                self.fail("the topic is not kept")
+        deleted(server, "rewound", "--as", "rewound2")
+        self.assertEqual(self.kafka_next("rewound2"), (3, b"3"))
+
+    def test_groups_of_kafka_return_to_their_own_namespaces_and_ignore_a_successor(self):
+        server = self.server
+        server.ask("PUT", "namespaces/public/far")
+
+        def fill(topic, group, offset):
+            path = "persistent/" + (topic if "/" in topic else f"public/default/{topic}")
+            server.ask("PUT", f"{path}/partitions", 1)
+            producer = Producer(self.kafka)
+            for number in range(5):
+                producer.produce(topic, str(number))
+            self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+            with contextlib.closing(Consumer(self.kafka | {"group.id": group})) as consumer:
+                consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+            wait_until("the mirror", lambda: server.ask("GET", f"{path}-partition-0/stats")["subscriptions"])
+            return path
+
+        for topic, group in ("public/far/abroad", "guest"), ("home", "team/app/worker"):
+            with self.subTest(group):
+                server.ask("DELETE", f"{fill(topic, group, 3)}/partitions?force=true")
+                fill(topic, group, 1)
+                self.assertNotIn("did not take", deleted(server, topic, "--as", f"{topic}2"))
+                with contextlib.closing(Consumer(self.kafka | {"group.id": group})) as consumer:
+                    self.assertEqual(consumer.committed([TopicPartition(f"{topic}2", 0)], START_TIMEOUT_S)[0].offset, 3)
+
     def test_aborted_and_open_transactions_stay_hidden_and_hold_up_no_reader(self):
         client = admin.AdminClient(self.kafka)
         client.create_topics([admin.NewTopic("paid", 1)])["paid"].result()

@@ -245,6 +245,24 @@ class RestoreTopics(unittest.TestCase):
         wait_until("the mirror has the position of the commit",
                    lambda: self.server.ask("GET", path)["subscriptions"]["kafka.back"]["msgBacklog"])
 
+    def test_a_group_of_another_namespace_goes_on(self):
+        topic, path = "public/far/prices", "persistent/public/far/prices"
+        self.server.ask("PUT", "namespaces/public/far")
+        self.server.ask("PUT", f"{path}/partitions", 1)
+        self.kafka_send(topic, [b"%d" % number for number in range(5)])
+        consumer = self.kafka_consumer("guest")
+        consumer.commit(offsets=[TopicPartition(topic, 0, 3)], asynchronous=False)
+        mirror = "/managed-ledgers/public/far/persistent/prices-partition-0/kafka.public%2Fdefault%2Fguest"
+        with metadata_of(self.server) as meta:
+            wait_until("the mirror is stored", lambda: meta.exists(mirror) and b"mirrorIsIdle" in meta.get(mirror)[0])
+        self.back_up()
+        self.restore(topic, "--as", f"{topic}2")
+        self.assertEqual(consumer.committed([TopicPartition(f"{topic}2", 0)], PATIENCE_S)[0].offset, 3)
+        self.server.ask("DELETE", f"{path}2/partitions?force=true")
+        self.server.run("restore", "topics", "--deleted", f"{topic}2")
+        self.assertNotIn("guest", self.server.run("admin", "kafka", "list-groups", "--namespace", "public/far").stdout)
+        self.assertEqual(consumer.committed([TopicPartition(f"{topic}2", 0)], PATIENCE_S)[0].offset, 3)
+
     def test_a_restored_group_is_listed_and_stays_deleted(self):
         delete, admin = self.kafka_topic("views"), AdminClient(kafka_settings(self.server))
         self.kafka_topic("likes")

@@ -1,3 +1,4 @@
+#include "broker/names/mirrors.h"
 #include "broker/parts/replication/positions/group_state.h"
 
 #include <stdio.h>
@@ -111,22 +112,16 @@ void replication_mirror_put_back(struct broker_subscription *subscription) {
         broker_subscription_reset(subscription, trusted_of(subscription));
 }
 
-// The mirror of a group of another namespace has that namespace in its name. The other cluster has
-// no say there.
-static bool may_be_foreign(struct rt_bytes mirror) {
-    size_t slashes = 0;
-    for (size_t i = 0; i < mirror.size; i++) slashes += mirror.data[i] == '/';
-    return slashes > 1;
-}
-
 bool replication_groups_stay_local(const struct broker_topic *topic) {
     return broker_namespace_sharing(&topic->topics->spaces, &topic->name).is_inherited;
 }
 
+// The other cluster has no say in a group of another namespace.
 bool replication_position_travels(const struct broker_subscription *subscription) {
     if (!replication_is_group(subscription)) return broker_subscription_is_replicated(subscription);
     if (replication_groups_stay_local(subscription->topic)) return false;
-    return !(subscription->is_mirror && may_be_foreign(rt_bytes_of(subscription->name))) &&
+    return !(subscription->is_mirror &&
+             broker_mirror_may_be_foreign(rt_bytes_of(subscription->name))) &&
            !(number_of(subscription->cursor, FLAGS, 0) & STAYING_FLAGS);
 }
 
@@ -135,7 +130,7 @@ bool replication_stored_group_travels(struct rt_bytes name, const struct proto_m
     bool is_group = false;
     for (const struct proto_ml_number *at = numbers; count--; at++) {
         bool is_mirror = rt_bytes_equal(at->name, RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET));
-        if ((is_mirror && may_be_foreign(name)) ||
+        if ((is_mirror && broker_mirror_may_be_foreign(name)) ||
             (rt_bytes_equal(at->name, RT_BYTES_LITERAL(FLAGS)) && at->value & STAYING_FLAGS))
             return false;
         is_group |= is_mirror || rt_bytes_equal(at->name, RT_BYTES_LITERAL(REPLICATION_SHARE_MARK));
