@@ -276,7 +276,7 @@ class Protocols(unittest.TestCase):
         wait_until("the group has its mirror", lambda: "kafka.g" in self.server.ask("GET", stats)["subscriptions"])
 
     def kafka_next(self, topic):
-        with contextlib.closing(Consumer(self.kafka | {"group.id": "g"})) as consumer:
+        with contextlib.closing(Consumer(self.kafka | {"group.id": "g", "enable.auto.commit": False})) as consumer:
             consumer.assign([TopicPartition(topic, 0)])
             record = consumer.poll(START_TIMEOUT_S)
             return record.offset(), record.value()
