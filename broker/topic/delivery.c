@@ -1,6 +1,6 @@
 #include "broker/topic/delivery.h"
 
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/events.h"
 #include "broker/topic/pulsar_form.h"

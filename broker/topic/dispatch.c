@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "broker/storage/log/managed_stats.h"
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"

@@ -14,7 +14,7 @@
 #include "broker/service/identity/role_account.h"
 #include "broker/service/offsets/copy_wait.h"
 #include "broker/storage/log/absence.h"
-#include "broker/storage/log/backward_read.h"
+#include "broker/storage/log/readers/backward_read.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/pulsar_form.h"
 #include "broker/topic/search.h"

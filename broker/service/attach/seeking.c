@@ -10,7 +10,7 @@
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
-#include "broker/storage/log/backward_read.h"
+#include "broker/storage/log/readers/backward_read.h"
 #include "broker/storage/log/thinning.h"
 
 // The topic was closed or the subscription deleted during the request. Clients try again after this

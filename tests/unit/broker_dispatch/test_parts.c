@@ -1,6 +1,6 @@
 // Features of topics are rows of a table (broker/topic/part.h). The features here exist only in
 // this test.
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 #include "tests/unit/broker_dispatch/stage.h"
 
 // COMPACTION. Up to `horizon`, consumers get only the entries in `kept`.

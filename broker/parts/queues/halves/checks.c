@@ -4,7 +4,7 @@
 
 #include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/companion.h"
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 
 enum {
     PICKS_MAX = 200,   // messages that are read at once

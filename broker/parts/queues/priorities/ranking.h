@@ -9,7 +9,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_PRIORITIES_RANKING_H
 
 #include "broker/parts/queues/priorities/level_index.h"
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 
 struct priority_ranking {
     struct broker_note note;

@@ -12,7 +12,7 @@
 #include "broker/parts/queues/shared/mover_link.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/storage/log/ledger_dates.h"
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 #include "broker/storage/log/shadow_record.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"

@@ -1,7 +1,7 @@
 #include "broker/parts/queues/shared/sweeper.h"
 
 #include "broker/parts/replication/replication.h"
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
 

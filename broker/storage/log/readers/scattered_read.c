@@ -1,4 +1,4 @@
-#include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/readers/scattered_read.h"
 
 #include <assert.h>
 #include <string.h>

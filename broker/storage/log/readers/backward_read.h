@@ -2,8 +2,8 @@
 // It gets one entry at a time, from reads that double in size.
 //
 // Loop: the context's.
-#ifndef GEMINGA_BROKER_STORAGE_LOG_BACKWARD_READ_H
-#define GEMINGA_BROKER_STORAGE_LOG_BACKWARD_READ_H
+#ifndef GEMINGA_BROKER_STORAGE_LOG_READERS_BACKWARD_READ_H
+#define GEMINGA_BROKER_STORAGE_LOG_READERS_BACKWARD_READ_H
 
 #include "broker/storage/log/managed.h"
 
