@@ -2,13 +2,14 @@
 
 #include "broker/parts/offsets/chunk_ties.h"
 #include "broker/parts/offsets/state.h"
+#include "broker/storage/log/readers/scan.h"
 
-enum { OPEN_MAX = 1024, READ_COUNT_MAX = 1000, READ_BYTES_MAX = 1 << 20 };
+enum { OPEN_MAX = 1024 };
 
 struct look {
-    struct managed_read read;
+    struct managed_scan scan;
     struct broker_offsets *offsets;
-    uint64_t upto, passed;  // ordinals: the last entry that was read, and the last one to read
+    uint64_t passed;  // the last ordinal to read
     size_t count;
     struct {
         uint64_t first;
@@ -28,26 +29,25 @@ static bool chunk_note(struct look *self, struct broker_tied_chunk chunk, uint64
     return true;
 }
 
-// Returns false if the search cannot go on.
-static bool entries_take(struct look *self, rt_err err) {
-    const struct managed_read *read = &self->read;
-    if (err == RT_ENOTFOUND && read->gone >= read->first)
-        self->upto = read->gone < self->passed ? read->gone : self->passed;
-    for (unsigned i = 0; !err && i < read->count; i++) {
-        const struct managed_entry *entry = &read->entries[i];
-        struct broker_entry_facts facts;
-        if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && facts.is_chunk &&
-            !chunk_note(self, broker_tied_chunk_of(&facts), entry->ordinal))
-            return false;
-        self->upto = entry->ordinal;
-    }
-    return self->upto >= read->first && self->upto < self->passed;
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct look *self = rt_container_of(scan, struct look, scan);
+    struct broker_entry_facts facts;
+    if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && facts.is_chunk &&
+        !chunk_note(self, broker_tied_chunk_of(&facts), entry->ordinal))
+        managed_scan_stop(scan);
 }
 
-static void look_end(struct look *self) {
+static bool is_canceled(struct managed_scan *scan) {
+    struct look *self = rt_container_of(scan, struct look, scan);
+    return self->offsets->part.topic->state != BROKER_TOPIC_READY;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct look *self = rt_container_of(scan, struct look, scan);
     struct broker_lookback *result = &self->offsets->lookback;
     struct broker_topic *topic = self->offsets->part.topic;
-    uint64_t clear = self->upto;
+    uint64_t clear = scan->next - 1;
+    (void)err;  // the result covers the entries in front of the failure
     for (size_t i = 0; i < self->count; i++) {
         if (self->open[i].first <= clear) clear = self->open[i].first - 1;
     }
@@ -58,24 +58,8 @@ static void look_end(struct look *self) {
     broker_topic_drop(topic);
 }
 
-static void read_next(struct look *self);
-
-static void on_read(struct managed_read *read, rt_err err) {
-    struct look *self = rt_container_of(read, struct look, read);
-    const bool goes_on =
-        self->offsets->part.topic->state == BROKER_TOPIC_READY && entries_take(self, err);
-    managed_read_fini(read);
-    (goes_on ? read_next : look_end)(self);
-}
-
-static void read_next(struct look *self) {
-    const uint64_t left = self->passed - self->upto;
-    self->read =
-        (struct managed_read){.first = self->upto + 1,
-                              .count_max = left < READ_COUNT_MAX ? (unsigned)left : READ_COUNT_MAX,
-                              .size_max = READ_BYTES_MAX};
-    managed_ledger_read(self->offsets->part.topic->log, &self->read, on_read);
-}
+static const struct managed_scan_calls scan_calls = {
+    .on_entry = on_entry, .is_canceled = is_canceled, .on_done = on_scanned};
 
 void broker_lookback_start(struct broker_offsets *offsets, uint64_t reach, uint64_t passed) {
     const uint64_t clear = broker_lookback_limit(offsets, passed);
@@ -83,11 +67,10 @@ void broker_lookback_start(struct broker_offsets *offsets, uint64_t reach, uint6
     if (offsets->lookback.is_reading || from >= passed) return;
     struct look *self = RT_NEW(struct look);
     self->offsets = offsets;
-    self->upto = from;
     self->passed = passed;
     offsets->lookback.is_reading = true;
     broker_topic_hold(offsets->part.topic);
-    read_next(self);
+    managed_scan_start(&self->scan, offsets->part.topic->log, from + 1, passed, &scan_calls);
 }
 
 uint64_t broker_lookback_limit(const struct broker_offsets *offsets, uint64_t passed) {

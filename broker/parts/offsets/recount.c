@@ -1,15 +1,13 @@
 #include "broker/parts/offsets/recount.h"
 
 #include "broker/parts/offsets/state.h"
-
-enum { READ_COUNT_MAX = 1000, READ_BYTES_MAX = 1 << 20 };
+#include "broker/storage/log/readers/scan.h"
 
 struct recount {
     struct broker_topic *topic;
     struct broker_offset_point next;  // its offset falls with each entry that is counted
     int64_t offset_min;
-    uint64_t passed, last;
-    struct managed_read read;
+    struct managed_scan scan;
     broker_recount_done_fn *done;
     void *context;
 };
@@ -20,45 +18,35 @@ uint64_t broker_offsets_last_lost(const struct broker_topic *topic, const struct
     return err == RT_ECORRUPT && topic->topics->skips_lost ? read->first : 0;
 }
 
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct recount *self = rt_container_of(scan, struct recount, scan);
+    struct broker_entry_facts facts;
+    if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+        self->next.offset -= broker_offsets_taken(&facts, NULL);
+}
+
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct recount *self = rt_container_of(scan, struct recount, scan);
+    if (gap.cause != RT_ENOTFOUND && (gap.cause != RT_ECORRUPT || !self->topic->topics->skips_lost))
+        return false;
+    if (gap.first == self->next.ordinal + 1)
+        self->next.ordinal = gap.last;  // nothing is counted yet
+    return true;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    return rt_container_of(scan, struct recount, scan)->topic->state != BROKER_TOPIC_READY;
+}
+
 // An entry that was lost when the segment was made may be back, and has no room in it.
-static void recount_end(struct recount *self, rt_err err) {
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct recount *self = rt_container_of(scan, struct recount, scan);
     if (self->next.offset < self->offset_min) self->next.offset = self->offset_min;
-    managed_read_fini(&self->read);
-    self->done(self->context, err, self->next);
+    self->done(self->context, is_canceled(scan) ? RT_EAGAIN : err, self->next);
     rt_free(self);
 }
 
-static void on_read(struct managed_read *read, rt_err err);
-
-static void entries_read(struct recount *self, unsigned count) {
-    uint64_t left = self->last - self->passed;
-    if (!left) return recount_end(self, RT_OK);
-    managed_read_fini(&self->read);
-    self->read = (struct managed_read){.first = self->passed + 1,
-                                       .count_max = left < count ? (unsigned)left : count,
-                                       .size_max = READ_BYTES_MAX};
-    managed_ledger_read(self->topic->log, &self->read, on_read);
-}
-
-static void loss_pass(struct recount *self, uint64_t lost) {
-    bool has_counted = self->passed > self->next.ordinal;
-    self->passed = lost < self->last ? lost : self->last;
-    if (!has_counted) self->next.ordinal = self->passed;
-}
-
-static void on_read(struct managed_read *read, rt_err err) {
-    struct recount *self = rt_container_of(read, struct recount, read);
-    uint64_t lost = broker_offsets_last_lost(self->topic, read, err);
-    if (self->topic->state != BROKER_TOPIC_READY) return recount_end(self, RT_EAGAIN);
-    if (err && !lost) return recount_end(self, err);
-    if (lost && read->count_max == 1) loss_pass(self, lost);
-    for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++, self->passed++) {
-        struct broker_entry_facts facts;
-        if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts))
-            self->next.offset -= broker_offsets_taken(&facts, NULL);
-    }
-    entries_read(self, lost ? 1 : READ_COUNT_MAX);
-}
+static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
 
 bool broker_offsets_recount(struct broker_topic *topic, struct broker_offset_point loss,
                             broker_recount_done_fn *done, void *context) {
@@ -70,10 +58,9 @@ bool broker_offsets_recount(struct broker_topic *topic, struct broker_offset_poi
     *self = (struct recount){.topic = topic,
                              .next = {loss.ordinal, segment->end.offset},
                              .offset_min = loss.offset,
-                             .passed = loss.ordinal,
-                             .last = segment->end.ordinal,
                              .done = done,
                              .context = context};
-    entries_read(self, READ_COUNT_MAX);
+    managed_scan_start(&self->scan, topic->log, loss.ordinal + 1, segment->end.ordinal,
+                       &scan_calls);
     return true;
 }
