@@ -7,7 +7,7 @@
 #include "runtime/accounts/quota.h"
 #include "runtime/log.h"
 
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20, AGAIN_MS = 1000 };
+enum { AGAIN_MS = 1000 };
 
 static const char cursor_name[] = "pulsar.dedup";
 
@@ -212,8 +212,6 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
 
 // REPLAYING the entries after the snapshot
 
-static void replay(struct broker_dedup *self);
-
 static void replay_failed(struct broker_dedup *self, rt_err err) {
     rt_log_warn("broker", "deduplication could not begin topic=%s err=%s", self->part.topic->full,
                 rt_err_name(err));
@@ -236,24 +234,27 @@ static void replayed(struct broker_dedup *self, struct broker_sequence_ids *sequ
     rt_buf_fini(&name);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_dedup *self = rt_container_of(read, struct broker_dedup_work, read)->dedup;
-    for (unsigned i = 0; i < read->count && !err; i++) {
-        struct broker_sequence_ids sequence_ids;
-        self->known = read->entries[i].ordinal;
-        if (!broker_sequence_ids_of(rt_slice_bytes(read->entries[i].payload), &sequence_ids))
-            replayed(self, &sequence_ids);
-    }
-    uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
-    if (err == RT_ECORRUPT) {  // in all copies: a later read would not help
-        gone = self->known + 1;
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
+    struct broker_sequence_ids sequence_ids;
+    self->known = entry->ordinal;
+    if (!broker_sequence_ids_of(rt_slice_bytes(entry->payload), &sequence_ids))
+        replayed(self, &sequence_ids);
+}
+
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
+    if (gap.cause == RT_EUNSUPPORTED) return false;
+    if (gap.cause == RT_ECORRUPT)
         rt_log_error("broker", "deduplication passes by a damaged entry topic=%s ordinal=%llu",
-                     self->part.topic->full, (unsigned long long)gone);
-    }
-    managed_read_fini(read);
-    if (err && gone <= self->known) return replay_failed(self, err);
-    if (gone) self->known = gone;  // trimmed meanwhile, or lost for good
-    replay(self);
+                     self->part.topic->full, (unsigned long long)gap.first);
+    self->known = gap.last;
+    return true;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
+    return self->part.topic->state == BROKER_TOPIC_CLOSING;
 }
 
 static void sender_hold(struct broker_dedup *self, struct broker_producer *producer) {
@@ -288,25 +289,20 @@ static void senders_drop(struct broker_dedup *self) {
     broker_dedup_table_keep_lasting(&self->sequences);
 }
 
-static void replay(struct broker_dedup *self) {
-    struct broker_topic *topic = self->part.topic;
-    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    if (topic->state == BROKER_TOPIC_CLOSING) return cursor_end(self, topic->is_deleting);
-    if (self->known < broker_ledger_list_first(spans))
-        self->known = broker_ledger_list_first(spans);
-    if (self->known >= broker_ledger_list_last(spans)) {
-        // Only now: entries of replicators may be behind the last snapshot, and none before it.
-        if (!is_wanted(self)) return cursor_end(self, true);
-        self->state = BROKER_DEDUP_ON;
-        self->saved_ms = now_ms(self);
-        work_end(self);
-        senders_hold(self);
-        return operation_end(self);
-    }
-    self->work->read = (struct managed_read){
-        .first = self->known + 1, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    managed_ledger_read(topic->log, &self->work->read, on_read);
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
+    if (is_canceled(scan)) return cursor_end(self, self->part.topic->is_deleting);
+    if (err) return replay_failed(self, err);
+    // Only now: entries of replicators may be behind the last snapshot, and none before it.
+    if (!is_wanted(self)) return cursor_end(self, true);
+    self->state = BROKER_DEDUP_ON;
+    self->saved_ms = now_ms(self);
+    work_end(self);
+    senders_hold(self);
+    operation_end(self);
 }
+
+static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
 
 // OPENING
 
@@ -331,7 +327,8 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     if (!self->part.topic->settings.deduplicates) broker_dedup_table_keep_lasting(&self->sequences);
     for (size_t i = 0; i < count; i++)
         self->has_lasting |= broker_dedup_is_lasting(numbers[i].name);
-    replay(self);
+    managed_scan_start(&self->work->scan, self->part.topic->log, self->known + 1, MANAGED_SCAN_END,
+                       &scan_calls);
 }
 
 static void open_start(struct broker_dedup *self) {

@@ -19,6 +19,7 @@
 #include "broker/parts/dedup/dedup_table.h"
 #include "broker/parts/parts.h"
 #include "broker/storage/log/cursor.h"
+#include "broker/storage/log/readers/scan.h"
 
 enum broker_dedup_state {
     BROKER_DEDUP_OFF,
@@ -33,7 +34,7 @@ enum broker_dedup_state {
 struct broker_dedup_work {
     struct broker_dedup *dedup;
     struct managed_cursor_open open;
-    struct managed_read read;
+    struct managed_scan scan;
     struct rt_task closed;
     struct rt_timer again;  // FAILED
 };

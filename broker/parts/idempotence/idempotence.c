@@ -7,12 +7,11 @@
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/cursor.h"
 #include "broker/storage/log/managed_rollover.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
 enum {
-    READ_COUNT = 500,
-    READ_BYTES = 1 << 20,
     RETRY_MS = 1000,
     // A snapshot is due after this much, which bounds the replay after a crash. A large table waits
     // for more entries, so that snapshots take a bounded share of the work.
@@ -223,11 +222,12 @@ static void destroy(struct broker_part *part) {
 // REPLAYING the entries behind the snapshot. Only batches of idempotent producers wait for it.
 
 struct replay {
-    struct managed_read read;
+    struct managed_scan scan;
     struct idempotence *owner;
 };
 
-static void entry_replay(struct idempotence *self, const struct managed_entry *entry) {
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct idempotence *self = rt_container_of(scan, struct replay, scan)->owner;
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     if (entry->ordinal <= self->known) return;
@@ -240,13 +240,16 @@ static void entry_replay(struct idempotence *self, const struct managed_entry *e
 }
 
 // The lost entries may have been of any producer, whose next batch would then seem out of order.
-static void lost_entries_skip(struct idempotence *self, uint64_t last) {
-    if (last <= self->known) return;
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct idempotence *self = rt_container_of(scan, struct replay, scan)->owner;
+    if (gap.cause == RT_EUNSUPPORTED) return false;
+    if (gap.last <= self->known) return true;
     if (self->table.by_id)
         rt_log_warn("broker", "idempotent producers were forgotten, as entries are lost topic=%s",
                     self->part.topic->full);
     broker_idempotents_clear(&self->table);
-    self->known = last;
+    self->known = gap.last;
+    return true;
 }
 
 static void recovery_fail(struct idempotence *self, rt_err err) {
@@ -257,30 +260,27 @@ static void recovery_fail(struct idempotence *self, rt_err err) {
     broker_topic_resume(self->part.topic);
 }
 
-static void replay_take(struct idempotence *self, const struct managed_read *read, rt_err err) {
-    // RT_ECORRUPT is about all copies, so another read would not help.
-    uint64_t lost = err == RT_ECORRUPT ? read->first : err == RT_ENOTFOUND ? read->gone : 0;
-    if (err && lost < read->first) {
-        rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
-        return recovery_fail(self, err);
-    }
-    lost_entries_skip(self, lost);
-    for (unsigned i = 0; !err && i < read->count; i++) entry_replay(self, &read->entries[i]);
-    self->has_failed = false;
-    self->unsaved_bytes = QUIET_BYTES;  // their ledger is closed, and may be due for trimming
-    rt_timer_after(&self->timer, 0);
+static bool is_canceled(struct managed_scan *scan) {
+    return rt_container_of(scan, struct replay, scan)->owner->state != STATE_REPLAYING;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct replay *replay = rt_container_of(read, struct replay, read);
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct replay *replay = rt_container_of(scan, struct replay, scan);
     struct idempotence *self = replay->owner;
-    if (self->state == STATE_REPLAYING) replay_take(self, read, err);
-    managed_read_fini(read);
+    if (!err) {
+        self->has_failed = false;
+        self->unsaved_bytes = QUIET_BYTES;  // their ledger is closed, and may be due for trimming
+        rt_timer_after(&self->timer, 0);
+    } else if (!is_canceled(scan)) {
+        rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+        recovery_fail(self, err);
+    }
     rt_free(replay);
     broker_topic_drop(self->part.topic);
 }
 
 static void replay_continue(struct idempotence *self) {
+    static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
     struct broker_topic *topic = self->part.topic;
     self->state = self->known < self->replay_end ? STATE_REPLAYING : STATE_ON;
     if (self->state == STATE_ON) {
@@ -289,11 +289,10 @@ static void replay_continue(struct idempotence *self) {
         return broker_topic_resume(topic);
     }
     struct replay *replay = RT_NEW(struct replay);
-    *replay = (struct replay){
-        .read = {.first = self->known + 1, .count_max = READ_COUNT, .size_max = READ_BYTES},
-        .owner = self};
+    replay->owner = self;
     broker_topic_hold(topic);
-    managed_ledger_read(topic->log, &replay->read, on_read);
+    managed_scan_start(&replay->scan, topic->log, self->known + 1, MANAGED_SCAN_END, &scan_calls);
+    managed_scan_pause(&replay->scan);  // a truncation may end the replay after any read
 }
 
 // OPENING
