@@ -3,7 +3,7 @@
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
-enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 30000, READ_COUNT = 500, READ_BYTES = 1 << 20 };
+enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 30000 };
 
 static const char cursor_name[] = "__pending_ack_state";
 
@@ -38,8 +38,6 @@ static void opened(struct broker_ack_log *self, enum broker_ack_log_state state)
 
 // REPLAY
 
-static void replay(struct broker_ack_log *self);
-
 static void damaged(struct broker_ack_log *self, uint64_t ordinal, rt_err err) {
     if (!self->has_damage)
         rt_log_error(
@@ -50,7 +48,8 @@ static void damaged(struct broker_ack_log *self, uint64_t ordinal, rt_err err) {
     self->has_damage = true;
 }
 
-static void records_take(struct broker_ack_log *self, const struct managed_entry *entry) {
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_ack_log *self = rt_container_of(scan, struct broker_ack_log, scan);
     struct broker_ack_records records = broker_ack_records_of(rt_slice_bytes(entry->payload));
     struct broker_ack_record record;
     rt_err err;
@@ -61,31 +60,27 @@ static void records_take(struct broker_ack_log *self, const struct managed_entry
     rt_arena_clear(&self->arena);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_ack_log *self = rt_container_of(read, struct broker_ack_log, read);
-    uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
-    bool is_damaged = err == RT_ECORRUPT || err == RT_EUNSUPPORTED;
-    for (unsigned i = 0; i < read->count && !err; i++) records_take(self, &read->entries[i]);
-    if (!err) self->next = read->entries[read->count - 1].ordinal + 1;
-    if (is_damaged) gone = self->next;
-    managed_read_fini(read);
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    damaged(rt_container_of(scan, struct broker_ack_log, scan), gap.first, gap.cause);
+    return true;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    return rt_container_of(scan, struct broker_ack_log, scan)->state == BROKER_ACK_LOG_CLOSED;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_ack_log *self = rt_container_of(scan, struct broker_ack_log, scan);
+    self->next = scan->next;
     if (!goes_on(self)) return;
-    if (gone >= self->next && gone) {
-        damaged(self, self->next, err);
-        self->next = gone + 1;
-    } else if (err) {
-        return fail(self, err, "its records cannot be read");
-    }
-    replay(self);
+    if (err) return fail(self, err, "its records cannot be read");
+    opened(self, BROKER_ACK_LOG_READY);
 }
 
 static void replay(struct broker_ack_log *self) {
-    if (self->next > broker_ledger_list_last(managed_ledger_spans(self->log)))
-        return opened(self, BROKER_ACK_LOG_READY);
+    static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
     self->is_busy = true;
-    self->read =
-        (struct managed_read){.first = self->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    managed_ledger_read(self->log, &self->read, on_read);
+    managed_scan_start(&self->scan, self->log, self->next, MANAGED_SCAN_END, &scan_calls);
 }
 
 // OPENING

@@ -13,6 +13,7 @@
 #include "broker/parts/transactions/ack_record.h"
 #include "broker/storage/log/cursor.h"
 #include "broker/storage/log/record_writer.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 enum broker_ack_log_state {
@@ -53,7 +54,7 @@ struct broker_ack_log {
     union {
         struct managed_open open;
         struct managed_cursor_open cursor_open;
-        struct managed_read read;
+        struct managed_scan scan;
         struct managed_op op;
     };
     struct managed_op trim;

@@ -10,6 +10,7 @@
 #include "broker/parts/transactions/inquiry.h"
 #include "broker/parts/transactions/snapshots.h"
 #include "broker/parts/transactions/transactions.h"
+#include "broker/storage/log/readers/scan.h"
 
 enum { BROKER_TXN_COMMIT_MARKER = 21, BROKER_TXN_ABORT_MARKER = 22 };
 
@@ -95,7 +96,7 @@ struct broker_txn_buffer {
     struct broker_txn_unended *sought, *unknown;
     struct rt_buf gaps;  // outcomes.c: ranges of unread entries that may come back
     char detail[48];     // of the latest reason why a subscription is blocked
-    struct managed_read read;
+    struct managed_scan scan;
     struct rt_timer retry;
     // What was waited for has come: broker_txn_buffer_advance.
     void (*advance)(struct broker_txn_buffer *self);

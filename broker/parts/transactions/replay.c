@@ -11,9 +11,9 @@
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20, RETRY_MS = 1000 };
+enum { RETRY_MS = 1000 };
 
-static void on_read(struct managed_read *read, rt_err err);
+static void scan_start(struct broker_txn_buffer *self);
 
 bool broker_txn_outcome_read(const struct proto_ml_property *property, struct broker_txn_id *id,
                              bool *commits) {
@@ -55,12 +55,7 @@ static void go_on(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->is_closing) self->next = 0;
     if (self->next && self->known_from) range_adjust(self);
-    if (self->next && self->next <= self->end) {
-        self->read = (struct managed_read){
-            .first = self->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
-        broker_topic_hold(topic);
-        return managed_ledger_read(topic->log, &self->read, on_read);
-    }
+    if (self->next && self->next <= self->end) return scan_start(self);
     if (self->next) self->known_from = self->from;
     if (self->next) self->replayed_ms = broker_stats_now_ms(topic->topics);
     self->next = 0;
@@ -75,9 +70,9 @@ static void go_on(struct broker_txn_buffer *self) {
 // Passes by an entry that cannot be read: it is damaged in all copies, or its whole ledger
 // is in tiered storage. If it was a marker, its transaction counts as open or has an unknown
 // outcome (outcomes.c), until it is ended again.
-static void pass_by(struct broker_txn_buffer *self, rt_err err) {
+static void pass_by(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->part.topic->log);
-    const struct proto_ml_position position = broker_position_of(spans, self->next);
+    const struct proto_ml_position position = broker_position_of(spans, first);
     const struct broker_ledger_span *span = broker_ledger_list_find(spans, position.ledger);
     if (!self->has_damage)
         rt_log_error("broker",
@@ -86,24 +81,29 @@ static void pass_by(struct broker_txn_buffer *self, rt_err err) {
                      self->part.topic->full, (long long)position.ledger, (long long)position.entry,
                      rt_err_name(err));
     self->has_damage = true;
-    if (self->next > self->damaged) self->damaged = self->next;
-    uint64_t last = err == RT_EUNSUPPORTED && span ? span->before + span->entries : self->next;
+    if (first > self->damaged) self->damaged = first;
+    uint64_t last = err == RT_EUNSUPPORTED && span ? span->before + span->entries : first;
     if (err != RT_ECORRUPT || self->part.topic->topics->skips_lost)
-        broker_txn_gap_add(self, self->next, last);
+        broker_txn_gap_add(self, first, last);
     if (last > self->unread) self->unread = last;
-    self->next = last + 1;
+    self->scan.next = last + 1;
 }
 
-// Passes by entries that were trimmed, or are lost with the markers among them.
-static void gone_pass(struct broker_txn_buffer *self, uint64_t last) {
-    bool is_lost = !managed_ledger_has_dropped(self->part.topic->log, last);
-    if (is_lost) broker_txn_gap_add(self, self->next, last);
-    if (is_lost && last > self->unread) self->unread = last;
-    self->next = last + 1;
+// Entries that were not trimmed are lost with the markers among them.
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
+    if (gap.cause != RT_ENOTFOUND) {
+        pass_by(self, gap.first, gap.cause);
+    } else if (!managed_ledger_has_dropped(self->part.topic->log, gap.last)) {
+        broker_txn_gap_add(self, gap.first, gap.last);
+        if (gap.last > self->unread) self->unread = gap.last;
+    }
+    return true;
 }
 
 // Messages before `known_from` belong to transactions that have ended, so they open none.
-static void take(struct broker_txn_buffer *self, const struct managed_entry *entry) {
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     struct broker_entry_facts facts;
     bool is_early = self->known_from != 0;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || !facts.has_txn) return;
@@ -126,20 +126,10 @@ static void take(struct broker_txn_buffer *self, const struct managed_entry *ent
     }
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_txn_buffer *self = rt_container_of(read, struct broker_txn_buffer, read);
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     struct broker_topic *topic = self->part.topic;
-    for (unsigned i = 0; i < read->count && !err; i++) take(self, &read->entries[i]);
-    if (!err) self->next += read->count;
-    if (err == RT_ENOTFOUND && read->gone >= self->next) {
-        gone_pass(self, read->gone);
-        err = RT_OK;
-    }
-    if (err == RT_ECORRUPT || err == RT_EUNSUPPORTED) {
-        pass_by(self, err);
-        err = RT_OK;
-    }
-    managed_read_fini(read);
+    self->next = scan->next;
     if (err && topic->state == BROKER_TOPIC_LOADING)
         broker_topic_fail(topic, err, "its transactions could not be read");
     else if (err && !self->is_closing)
@@ -147,6 +137,15 @@ static void on_read(struct managed_read *read, rt_err err) {
     else
         go_on(self);
     broker_topic_drop(topic);
+}
+
+static void scan_start(struct broker_txn_buffer *self) {
+    static const struct managed_scan_calls scan_calls = {
+        .on_entry = on_entry, .on_gap = on_gap, .on_done = on_scanned};
+    broker_topic_hold(self->part.topic);
+    managed_scan_start(&self->scan, self->part.topic->log, self->next, MANAGED_SCAN_END,
+                       &scan_calls);
+    managed_scan_pause(&self->scan);  // the entries of each read may change the range
 }
 
 static void retry_fire(struct rt_timer *timer) {

@@ -5,6 +5,7 @@
 
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/restored_commits.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/ordinal_set.h"
 #include "proto/decimal.h"
@@ -13,7 +14,6 @@
 #define SUSPENDED_KEY "geminga.transactionsSuspendedUpTo"
 
 enum { RESCAN_MS = 30000 };  // an entry that could not be read may come back
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20 };
 enum { LOOK_BACK = 1000 };  // entries, for readers that go backwards
 
 struct open_txn {
@@ -25,13 +25,13 @@ struct open_txn {
 struct outcomes {
     struct broker_part part;
     struct broker_ordinal_set committed, aborted;  // messages
-    // The current scan has read from `first` to before `next`, and has found no marker of `open`.
-    uint64_t first, next;
+    // The current scan has read from `first` to before `scan.next`, and found no marker of `open`.
+    uint64_t first;
     struct open_txn *open;  // uthash by id
     uint64_t unread;        // the last entry that the scan has passed unread; 0: none
     uint64_t unread_ns;     // when it did so
     uint64_t wanted;        // the scan pauses when this message has an outcome
-    struct managed_read read;
+    struct managed_scan scan;
     bool is_reading;
 };
 
@@ -119,46 +119,42 @@ static enum broker_dispatch_decision known_sight(const struct outcomes *self, ui
 }
 
 static bool is_at_end(const struct outcomes *self) {
-    return self->next > broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
+    return self->scan.next > broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
 }
 
-static void read_start(struct outcomes *self);
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct outcomes *self = rt_container_of(scan, struct outcomes, scan);
+    entry_take(self, entry);
+    if (known_sight(self, self->wanted) != BROKER_DISPATCH_WAIT) managed_scan_pause(scan);
+}
 
 // If a damaged entry is a marker, its transaction stays without an outcome, and readers wait.
-static void on_read(struct managed_read *read, rt_err err) {
-    struct outcomes *self = rt_container_of(read, struct outcomes, read);
-    struct broker_topic *topic = self->part.topic;
-    const uint64_t before = self->next;
-    for (unsigned i = 0; !err && i < read->count; i++) entry_take(self, &read->entries[i]);
-    if (!err) self->next += read->count;
-    if (err == RT_ENOTFOUND && read->gone >= self->next) self->next = read->gone + 1;
-    if (err == RT_ECORRUPT) {
-        self->unread = self->next++;
-        self->unread_ns = rt_loop_now(topic->loop);
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct outcomes *self = rt_container_of(scan, struct outcomes, scan);
+    if (gap.cause == RT_ECORRUPT) {
+        self->unread = gap.last;
+        self->unread_ns = rt_loop_now(self->part.topic->loop);
     }
-    managed_read_fini(read);
+    return gap.cause != RT_EUNSUPPORTED;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    return rt_container_of(scan, struct outcomes, scan)->part.topic->state != BROKER_TOPIC_READY;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct outcomes *self = rt_container_of(scan, struct outcomes, scan);
+    struct broker_topic *topic = self->part.topic;
     self->is_reading = false;
-    if (topic->state != BROKER_TOPIC_READY) return broker_topic_drop(topic);
-    if (self->next == before)
-        broker_topic_retry(topic);
-    else if (known_sight(self, self->wanted) == BROKER_DISPATCH_WAIT && !is_at_end(self))
-        read_start(self);
-    else
-        broker_topic_wake(topic);
+    if (!is_canceled(scan)) (err ? broker_topic_retry : broker_topic_wake)(topic);
     broker_topic_drop(topic);
 }
 
-static void read_start(struct outcomes *self) {
-    self->read =
-        (struct managed_read){.first = self->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    self->is_reading = true;
-    broker_topic_hold(self->part.topic);
-    managed_ledger_read(self->part.topic->log, &self->read, on_read);
-}
+static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
 
 static void scan_reset(struct outcomes *self, uint64_t first) {
     while (self->open) txn_forget(self, self->open);
-    self->first = self->next = first;
+    self->first = self->scan.next = first;
     self->unread = 0;
 }
 
@@ -183,14 +179,16 @@ enum broker_dispatch_decision broker_txn_shadow_sight(struct broker_topic *topic
     const enum broker_dispatch_decision sight = known_sight(self, ordinal);
     if (sight != BROKER_DISPATCH_WAIT || self->is_reading || topic->state != BROKER_TOPIC_READY)
         return sight;
-    if (ordinal > self->next || is_rescan_due(self, ordinal)) scan_reset(self, ordinal);
+    if (ordinal > self->scan.next || is_rescan_due(self, ordinal)) scan_reset(self, ordinal);
     if (ordinal < self->first) {
         const int64_t entry = broker_position_of(managed_ledger_spans(topic->log), ordinal).entry;
         scan_reset(self, ordinal - (uint64_t)(entry < LOOK_BACK ? entry : LOOK_BACK));
     }
     self->wanted = ordinal;
     if (!is_at_end(self)) {
-        read_start(self);
+        self->is_reading = true;
+        broker_topic_hold(topic);
+        managed_scan_start(&self->scan, topic->log, self->scan.next, MANAGED_SCAN_END, &scan_calls);
         return BROKER_DISPATCH_WAIT;
     }
     recorded_take(self);
@@ -210,7 +208,7 @@ static bool outcomes_explain(const struct broker_part *part,
     const uint64_t oldest = *(const uint64_t *)self->open->ordinals.data;
     if (is_suspended(self, oldest)) return false;
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_TRANSACTION,
-                                          .count = self->next - oldest};
+                                          .count = self->scan.next - oldest};
     return true;
 }
 
