@@ -3,9 +3,10 @@
 #include <string.h>
 
 #include "broker/forms/offset_stamp.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/chunks.h"
 
-enum { READ_COUNT = 500, READ_BYTES = 1 << 20, AGAIN_MS = 1000, PENDING_MS = 5 };
+enum { STEP_MAX = 500, AGAIN_MS = 1000, PENDING_MS = 5 };
 enum { KNOWN_MAX = 2048 };            // messages; then the older half is forgotten
 enum { SEARCH_BYTES_MAX = 1 << 30 };  // a chunk that lies further back counts as missing
 
@@ -28,7 +29,7 @@ struct chunk_check {
     uint64_t first, last;  // of the entries that are being read
     uint64_t step;         // their largest number
     uint64_t bytes;        // that the search has read
-    struct managed_read read;
+    struct managed_scan scan;
     struct rt_timer again;
 };
 
@@ -55,10 +56,13 @@ static void known_add(struct chunk_check *self, struct message message) {
 
 // THE SEARCH goes back from the end of the log, one range of entries at a time.
 
-static void entry_examine(struct chunk_check *self, const struct managed_entry *entry) {
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct chunk_check *self = rt_container_of(scan, struct chunk_check, scan);
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     struct broker_chunk chunk;
+    self->bytes += entry->payload.size;
+    if (self->bytes >= SEARCH_BYTES_MAX) managed_scan_pause(scan);
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) ||
         !broker_chunk_read(&facts, &chunk) || !is_same(&chunk.key, &self->wanted.key))
         return;
@@ -72,7 +76,7 @@ static void entry_examine(struct chunk_check *self, const struct managed_entry *
 // Returns false if all entries have been searched. The first ranges are short: chunks are large.
 static bool range_recede(struct chunk_check *self) {
     if (self->first <= self->begin) return false;
-    self->step = 2 * self->step < READ_COUNT ? 2 * self->step : READ_COUNT;
+    self->step = 2 * self->step < STEP_MAX ? 2 * self->step : STEP_MAX;
     self->last = self->first - 1;
     self->first = self->first - self->begin > self->step ? self->first - self->step : self->begin;
     return true;
@@ -87,28 +91,22 @@ static void again_fire(struct rt_timer *timer) {
     search_end(rt_container_of(timer, struct chunk_check, again));
 }
 
-static void read_begin(struct chunk_check *self, uint64_t first);
+static void range_scan(struct chunk_check *self);
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct chunk_check *self = rt_container_of(read, struct chunk_check, read);
+static bool is_canceled(struct managed_scan *scan) {
+    struct chunk_check *self = rt_container_of(scan, struct chunk_check, scan);
+    return self->topic->state != BROKER_TOPIC_READY || self->is_outdated;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct chunk_check *self = rt_container_of(scan, struct chunk_check, scan);
     struct broker_topic *topic = self->topic;
-    uint64_t next = read->first + (err ? 0 : read->count);
-    for (unsigned i = 0; !err && i < read->count; i++) {
-        entry_examine(self, &read->entries[i]);
-        self->bytes += read->entries[i].payload.size;
-    }
-    const bool goes_on = self->bytes < SEARCH_BYTES_MAX;
-    if (err == RT_ENOTFOUND && read->gone >= next) next = read->gone + 1;
-    const bool has_failed = next == read->first;
-    managed_read_fini(read);
-    if (topic->state != BROKER_TOPIC_READY || self->is_outdated) {
+    if (is_canceled(scan)) {
         search_end(self);
-    } else if (has_failed) {
+    } else if (err) {
         rt_timer_after(&self->again, AGAIN_MS * RT_NS_PER_MS);
-    } else if (goes_on && next <= self->last) {
-        read_begin(self, next);
-    } else if (goes_on && !self->found.ordinal && range_recede(self)) {
-        read_begin(self, self->first);
+    } else if (self->bytes < SEARCH_BYTES_MAX && !self->found.ordinal && range_recede(self)) {
+        range_scan(self);
     } else {
         self->found.has_end = self->end > self->found.ordinal;
         known_add(self, (struct message){self->wanted.key, !self->found.ordinal, self->found});
@@ -117,12 +115,12 @@ static void on_read(struct managed_read *read, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void read_begin(struct chunk_check *self, uint64_t first) {
-    self->read = (struct managed_read){
-        .first = first, .count_max = (unsigned)(self->last - first + 1), .size_max = READ_BYTES};
+static void range_scan(struct chunk_check *self) {
+    static const struct managed_scan_calls scan_calls = {
+        .on_entry = on_entry, .is_canceled = is_canceled, .on_done = on_scanned};
     self->is_searching = true;
     broker_topic_hold(self->topic);
-    managed_ledger_read(self->topic->log, &self->read, on_read);
+    managed_scan_start(&self->scan, self->topic->log, self->first, self->last, &scan_calls);
 }
 
 enum broker_publish_decision chunk_check_postpone(struct chunk_check *self) {
@@ -147,7 +145,7 @@ static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
     self->begin = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
     self->first = broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
     if (!range_recede(self)) return false;
-    read_begin(self, self->first);
+    range_scan(self);
     return true;
 }
 

@@ -3,14 +3,12 @@
 #include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/companion.h"
 #include "broker/records/partitions.h"
-
-enum { READ_COUNT = 500, READ_BYTES = 4 << 20 };
+#include "broker/storage/log/readers/scan.h"
 
 struct replay {
     struct broker_halves *companion;
     struct managed_cursor_open open;
-    struct managed_read read;
-    uint64_t next;
+    struct managed_scan scan;
     struct meta_record_op target;
     struct rt_arena arena;
     struct managed_op flush;
@@ -55,43 +53,44 @@ static void entry_apply(struct broker_halves *self, const struct managed_entry *
     companion_settle(self, settled);
 }
 
-static void on_read(struct managed_read *read, rt_err err);
-
-static void read_next(struct replay *replay) {
-    struct broker_halves *self = replay->companion;
-    const struct broker_topic *topic = self->part.topic;
-    const struct broker_acks *acks = managed_cursor_acks(self->cursor);
-    if (topic->err || topic->is_evicted || topic->topics->is_closing)
-        return replay_end(replay, RT_ELOCKED, "The topic was unloaded while it was being loaded");
-    replay->next = broker_acks_next_open(acks, replay->next);
-    if (replay->next > broker_ledger_list_last(managed_ledger_spans(topic->log)))
-        return replay_end(replay, RT_OK, NULL);
-    replay->read = (struct managed_read){
-        .first = replay->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    managed_ledger_read(topic->log, &replay->read, on_read);
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_halves *self = rt_container_of(scan, struct replay, scan)->companion;
+    entry_apply(self, entry);
+    scan->next = broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next);
 }
 
 // An entry that is skipped may be a verdict or a committed message, so only the operator can permit
 // that (autoSkipNonRecoverableData).
-static void on_read(struct managed_read *read, rt_err err) {
-    struct replay *replay = rt_container_of(read, struct replay, read);
-    struct broker_halves *self = replay->companion;
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct broker_halves *self = rt_container_of(scan, struct replay, scan)->companion;
     const struct broker_topic *topic = self->part.topic;
-    uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
-    if (err == RT_ECORRUPT && topic->topics->skips_lost) gone = replay->next;
-    for (unsigned i = 0; i < read->count && !err; i++) {
-        entry_apply(self, &read->entries[i]);
-        replay->next = read->entries[i].ordinal + 1;
-    }
-    managed_read_fini(read);
-    if (err && gone < replay->next)
-        return replay_end(replay, err, "its half messages could not be read");
-    if (err)
-        rt_log_error("broker", "half messages or verdicts are lost for good topic=%s entries=%llu",
-                     topic->full, (unsigned long long)(gone - replay->next + 1));
-    for (; replay->next <= gone; replay->next++)
-        (void)managed_cursor_ack(self->cursor, replay->next);
-    read_next(replay);
+    if (gap.cause != RT_ENOTFOUND && (gap.cause != RT_ECORRUPT || !topic->topics->skips_lost))
+        return false;
+    rt_log_error("broker", "half messages or verdicts are lost for good topic=%s entries=%llu",
+                 topic->full, (unsigned long long)(gap.last - gap.first + 1));
+    for (uint64_t at = gap.first; at <= gap.last; at++) (void)managed_cursor_ack(self->cursor, at);
+    scan->next = broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next);
+    return true;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    const struct broker_topic *topic =
+        rt_container_of(scan, struct replay, scan)->companion->part.topic;
+    return topic->err || topic->is_evicted || topic->topics->is_closing;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct replay *replay = rt_container_of(scan, struct replay, scan);
+    if (is_canceled(scan))
+        return replay_end(replay, RT_ELOCKED, "The topic was unloaded while it was being loaded");
+    replay_end(replay, err, "its half messages could not be read");
+}
+
+static void scan_start(struct replay *replay) {
+    static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+    const struct broker_acks *acks = managed_cursor_acks(replay->companion->cursor);
+    managed_scan_start(&replay->scan, replay->companion->part.topic->log,
+                       broker_acks_next_open(acks, acks->done + 1), MANAGED_SCAN_END, &scan_calls);
 }
 
 // A NEW COMPANION notes the partitions of its target. So it knows even before its first move that
@@ -100,7 +99,7 @@ static void on_read(struct managed_read *read, rt_err err) {
 static void on_routing_stored(struct managed_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, flush);
     if (err) return replay_end(replay, err, "the cursor of its half messages could not be stored");
-    read_next(replay);
+    scan_start(replay);
 }
 
 static void on_target(struct meta_record_op *op, rt_err err) {
@@ -109,7 +108,7 @@ static void on_target(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         return replay_end(replay, err, "the partitions of its target could not be read");
     uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
-    if (!count) return read_next(replay);
+    if (!count) return scan_start(replay);
     companion_routing_set(self, (struct queue_routing){count, self->settings.hashing});
     managed_cursor_flush(self->cursor, &replay->flush, on_routing_stored);
 }
@@ -134,9 +133,8 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     uint64_t trimmed = broker_ledger_list_first(managed_ledger_spans(self->part.topic->log));
     self->cursor = open->cursor;
     if (trimmed) (void)managed_cursor_ack_upto(self->cursor, trimmed);
-    replay->next = managed_cursor_acks(self->cursor)->done + 1;
     if (!managed_ledger_spans(self->part.topic->log)->count) return target_read(replay);
-    read_next(replay);
+    scan_start(replay);
 }
 
 void companion_load(struct broker_halves *self) {

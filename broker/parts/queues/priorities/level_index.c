@@ -6,7 +6,7 @@
 
 // The next owner of the topic has to read at most SAVE_ENTRIES entries, or SAVE_BYTES.
 enum { SAVE_ENTRIES = 50000, SAVE_BYTES = 32 << 20 };
-enum { READ_COUNT = 2000, READ_BYTES = 1 << 20, RETRY_MS = 1000 };
+enum { RETRY_MS = 1000 };
 // If the replay of the side log takes longer, the entries are read instead.
 enum { REPLAY_WAIT_MS = 5000 };
 
@@ -114,30 +114,30 @@ static uint64_t unknown_next(const struct priority_index *index) {
     return first;
 }
 
-static void entries_label(struct priority_index *index, const struct managed_read *read) {
-    for (unsigned i = 0; i < read->count; i++) {
-        const struct managed_entry *entry = &read->entries[i];
-        struct broker_entry_facts facts;
-        uint64_t wrong = 0;  // it was counted when it was published
-        unsigned label = broker_entry_facts(rt_slice_bytes(entry->payload), &facts)
-                             ? PRIORITY_MARKER
-                             : priority_label_of(&facts, index->scale, &wrong);
-        priority_levels_set(&index->levels, entry->ordinal, entry->ordinal, label);
-        index->scanned = entry->ordinal;
-        index->read_entries++;
-        unsaved_add(index, entry->payload.size);
-    }
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct priority_index *index = rt_container_of(scan, struct priority_index, reading);
+    struct broker_entry_facts facts;
+    uint64_t wrong = 0;  // it was counted when it was published
+    unsigned label = broker_entry_facts(rt_slice_bytes(entry->payload), &facts)
+                         ? PRIORITY_MARKER
+                         : priority_label_of(&facts, index->scale, &wrong);
+    priority_levels_set(&index->levels, entry->ordinal, entry->ordinal, label);
+    index->scanned = entry->ordinal;
+    index->read_entries++;
+    unsaved_add(index, entry->payload.size);
 }
 
 // Entries that are lost or damaged get the default priority. Dispatch skips or reports them when
-// their turn comes. Returns false if the error says nothing about the entries.
-static bool unreadable_label(struct priority_index *index, const struct managed_read *read,
-                             rt_err err) {
-    uint64_t gone = err == RT_ECORRUPT || err == RT_EUNSUPPORTED ? read->first : read->gone;
-    if (gone < read->first) return false;
-    priority_levels_set(&index->levels, read->first, gone, PRIORITY_UNNAMED);
-    index->scanned = gone;
+// their turn comes.
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct priority_index *index = rt_container_of(scan, struct priority_index, reading);
+    priority_levels_set(&index->levels, gap.first, gap.last, PRIORITY_UNNAMED);
+    index->scanned = gap.last;
     return true;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    return !rt_container_of(scan, struct priority_index, reading)->log;
 }
 
 // An absent entry may come back, so it stays unknown until a later pass. This pass goes on with the
@@ -148,27 +148,21 @@ static void absent_ledger_pass(struct priority_index *index, uint64_t ordinal) {
         broker_ordinal_upto(spans_of(index), (struct proto_ml_position){ledger + 1, -1});
 }
 
-static void read_take(struct priority_index *index, const struct managed_read *read, rt_err err) {
-    if (!err) entries_label(index, read);
-    if (!err || unreadable_label(index, read, err)) {
-        rt_timer_after(&index->scan, 0);
-        return broker_topic_wake(index->topic);
-    }
-    if (read->withheld)
-        absent_ledger_pass(index, read->first);
-    else
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct priority_index *index = rt_container_of(scan, struct priority_index, reading);
+    index->is_reading = false;
+    if (is_canceled(scan)) return broker_topic_drop(index->topic);
+    if (scan->withheld)
+        absent_ledger_pass(index, scan->next);
+    else if (err)
         rt_log_warn("broker", "the priorities of entries cannot be read now topic=%s err=%s",
                     index->topic->full, rt_err_name(err));
-    rt_timer_after(&index->scan, RETRY_MS * RT_NS_PER_MS);
-}
-
-static void on_read(struct managed_read *read, rt_err err) {
-    struct priority_index *index = rt_container_of(read, struct priority_index, read);
-    index->is_reading = false;
-    if (index->log) read_take(index, read, err);
-    managed_read_fini(read);
+    rt_timer_after(&index->scan, err ? RETRY_MS * RT_NS_PER_MS : 0);
+    if (!err) broker_topic_wake(index->topic);
     broker_topic_drop(index->topic);
 }
+
+static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
 
 // A subscription may have moved back during a pass, so only a pass that finds nothing is the last.
 static void scan_fire(struct rt_timer *timer) {
@@ -181,11 +175,10 @@ static void scan_fire(struct rt_timer *timer) {
         first = unknown_next(index);
     }
     if (!first) return;
-    index->read =
-        (struct managed_read){.first = first, .count_max = READ_COUNT, .size_max = READ_BYTES};
     index->is_reading = true;
     broker_topic_hold(index->topic);
-    managed_ledger_read(index->topic->log, &index->read, on_read);
+    managed_scan_start(&index->reading, index->topic->log, first, MANAGED_SCAN_END, &scan_calls);
+    managed_scan_pause(&index->reading);  // the next unknown entry may lie elsewhere
 }
 
 void priority_index_complete(struct priority_index *index) {

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_PRIORITIES_LEVEL_INDEX_H
 
 #include "broker/parts/queues/priorities/levels.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 struct broker_side_log;
@@ -29,7 +30,7 @@ struct priority_index {
     size_t saved_count;
     bool is_reading;
     uint64_t scanned;  // reading goes on behind this ordinal
-    struct managed_read read;
+    struct managed_scan reading;
     struct rt_timer scan;
 };
 
