@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Which files of a folder call each other in a circle: fails the build if a circle has more files than
-its folder may have. Files in a circle can only be read and tested together.   check_calls.py [ROOT]"""
+its folder may have. Files in a circle can only be read and tested together. Also fails it if a
+new file reads a log without the scan.   check_calls.py [ROOT]"""
 
 import re
 import sys
@@ -23,6 +24,47 @@ FOLDERS = {
     "runtime": 8,
     "runtime/real": 12,
     "runtime/sim": 20,
+}
+
+# The files outside LOG_FOLDER that may call managed_ledger_read. Other code reads through scan.h, so
+# that gaps, damage and errors are told apart in one place. Remove lines; add none.
+LOG_FOLDER = "broker/storage/log/"
+LOG_READ = re.compile(r"\bmanaged_ledger_read\b")
+LOG_READERS = {
+    # They hand whole reads to consumers or other callers.
+    "broker/parts/offsets/walk.c",
+    "broker/parts/queues/shared/side_log_io.c",
+    "broker/parts/replication/replicator_read.c",
+    "broker/parts/replication/shadow_replicator.c",
+    "broker/service/backlogs/state.c",
+    "broker/service/fetch/topic_read.c",
+    "broker/topic/dispatch.c",
+    # They read single entries, or search.
+    "broker/http/cluster/heartbeat.c",
+    "broker/http/topics/messages.c",
+    "broker/http/topics/positions.c",
+    "broker/http/trace/trace_call.c",
+    "broker/parts/clock.c",
+    "broker/parts/entry_metadata.c",
+    "broker/parts/queues/split/piece_search.c",
+    "broker/topic/search.c",
+    # They read ranges with a loop of their own.
+    "broker/coordinators/transactions/log.c",
+    "broker/http/region/loaded_topics.c",
+    "broker/http/search/walk.c",
+    "broker/http/topics/backlog.c",
+    "broker/parts/compaction/stream.c",
+    "broker/parts/offsets/chunk_ties.c",
+    "broker/parts/offsets/cut_chunks.c",
+    "broker/parts/offsets/survey.c",
+    "broker/parts/queues/halves/views.c",
+    "broker/parts/queues/retries/letters.c",
+    "broker/parts/queues/shared/side_log.c",
+    "broker/parts/queues/trace/key_index.c",
+    "broker/parts/queues/trace/key_search.c",
+    "broker/parts/replication/positions/origins.c",
+    "broker/parts/replication/snapshot_search.c",
+    "broker/service/machines/own_log.c",
 }
 
 # A function or constant that other files can see. clang-format puts its name on the first line.
@@ -68,9 +110,22 @@ def circles_of(calls: dict[str, list[str]]) -> list[list[str]]:
     return circles
 
 
+def check_log_reads(source: Source, report: Report) -> None:
+    if source.is_test or source.path.startswith(LOG_FOLDER):
+        return
+    call = LOG_READ.search(source.code)
+    if call and source.path not in LOG_READERS:
+        report.error(source.path, source.line_of(call.start()),
+                     f"calls managed_ledger_read: use managed_scan_start of {LOG_FOLDER}readers/scan.h")
+    if not call and source.path in LOG_READERS:
+        report.error(source.path, 1, "does not call managed_ledger_read: "
+                     "remove it from LOG_READERS in tools/check_calls.py")
+
+
 def check(root: Path, report: Report) -> None:
     folders = defaultdict(list)
     for source in load(root):
+        check_log_reads(source, report)
         if not source.is_header and not source.is_test:
             folders[PurePosixPath(source.path).parent.as_posix()].append(source)
     for folder, sources in folders.items():

@@ -305,6 +305,22 @@ class Calls(Tree):
         for i in range(count):
             self.write(f"broker/topic/f{i}.c", f"void f{i}(void) {{\n    f{(i + 1) % count}();\n}}\n")
 
+    def test_only_listed_files_read_a_log_without_the_scan(self):
+        reader = "void f(void) {\n    managed_ledger_read(log, read, done);\n}\n"
+        for path in ("broker/topic/dispatch.c", "broker/storage/log/new.c", "tests/unit/new.c"):
+            self.write(path, reader)
+        self.assertEqual(self.check(), (0, ""))
+        self.write("broker/parts/new.c", reader)
+        status, output = self.check()
+        self.assertEqual(status, 1)
+        self.assertRegex(output, "broker/parts/new.c:2.*managed_scan_start")
+
+    def test_a_file_that_no_longer_reads_leaves_the_list(self):
+        self.write("broker/topic/dispatch.c", "// managed_ledger_read\n")
+        status, output = self.check()
+        self.assertEqual(status, 1)
+        self.assertIn("remove it from LOG_READERS", output)
+
     def test_three_files_may_call_each_other(self):
         self.ring(3)
         self.assertEqual(self.check(), (0, ""))
