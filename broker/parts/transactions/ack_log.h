@@ -12,8 +12,8 @@
 #include "broker/parts/transactions/ack_log_search.h"
 #include "broker/parts/transactions/ack_record.h"
 #include "broker/storage/log/cursor.h"
-#include "broker/storage/log/record_writer.h"
 #include "broker/storage/log/readers/scan.h"
+#include "broker/storage/log/record_writer.h"
 #include "broker/topic/topic.h"
 
 enum broker_ack_log_state {

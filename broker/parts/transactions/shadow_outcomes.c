@@ -14,7 +14,7 @@
 #define SUSPENDED_KEY "geminga.transactionsSuspendedUpTo"
 
 enum { RESCAN_MS = 30000 };  // an entry that could not be read may come back
-enum { LOOK_BACK = 1000 };  // entries, for readers that go backwards
+enum { LOOK_BACK = 1000 };   // entries, for readers that go backwards
 
 struct open_txn {
     struct broker_txn_id id;
