@@ -29,28 +29,39 @@ void rt_pqueue_remove(struct rt_pqueue *heap, struct rt_pqueue_node *node);
 
 struct rt_pqueue_order {
     size_t item_size;
-    bool (*precedes)(const void *a, const void *b);
+    bool (*precedes)(const void *a, const void *b, const void *context);
+    // Tells an item its new index, so that it can be removed or settled again. May be NULL.
+    void (*placed)(const void *item, size_t at, const void *context);
+    const void *context;
 };
+
+__attribute__((always_inline)) static inline void
+rt_pqueue_place(struct rt_pqueue_order order, void *items, size_t at, const void *item) {
+    void *slot = (char *)items + at * order.item_size;
+    memcpy(slot, item, order.item_size);
+    if (order.placed) order.placed(slot, at, order.context);
+}
 
 // Copies `item` to the vacant index `at` of `count` items, or as far above or below as the order
 // demands. `item` lies outside these. An addition settles the new item at the last index; a removal
-// settles the former last item at the index of the removed one. With a constant `order` the
-// comparison is inlined.
+// settles the former last item at the index of the removed one. An item whose key has changed is
+// settled at its own index. With constant functions in `order`, their calls are inlined.
 __attribute__((always_inline)) static inline void rt_pqueue_settle(struct rt_pqueue_order order,
                                                                    void *items, size_t count,
                                                                    size_t at, const void *item) {
     const size_t size = order.item_size;
     char *base = items;
     if (at == count) return;  // the last item itself was removed
-    for (; at && order.precedes(item, base + (at - 1) / 2 * size); at = (at - 1) / 2)
-        memcpy(base + at * size, base + (at - 1) / 2 * size, size);
+    for (; at && order.precedes(item, base + (at - 1) / 2 * size, order.context); at = (at - 1) / 2)
+        rt_pqueue_place(order, items, at, base + (at - 1) / 2 * size);
     for (size_t child; (child = 2 * at + 1) < count; at = child) {
-        if (child + 1 < count && order.precedes(base + (child + 1) * size, base + child * size))
+        if (child + 1 < count &&
+            order.precedes(base + (child + 1) * size, base + child * size, order.context))
             child++;
-        if (!order.precedes(base + child * size, item)) break;
-        memcpy(base + at * size, base + child * size, size);
+        if (!order.precedes(base + child * size, item, order.context)) break;
+        rt_pqueue_place(order, items, at, base + child * size);
     }
-    memcpy(base + at * size, item, size);
+    rt_pqueue_place(order, items, at, item);
 }
 
 #endif

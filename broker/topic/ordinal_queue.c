@@ -5,11 +5,11 @@
 
 enum { CAPACITY_FIRST = 16 };
 
-static bool is_lower(const void *a, const void *b) {
+static bool is_lower(const void *a, const void *b, const void *) {
     return *(const uint64_t *)a < *(const uint64_t *)b;
 }
 
-static const struct rt_pqueue_order order = {sizeof(uint64_t), is_lower};
+static const struct rt_pqueue_order order = {.item_size = sizeof(uint64_t), .precedes = is_lower};
 
 void broker_ordinal_queue_fini(struct broker_ordinal_queue *ordinals) {
     rt_free(ordinals->items);

@@ -1,28 +1,26 @@
 #include "broker/topic/takers.h"
 
 #include "broker/topic/subscription.h"
+#include "runtime/heap.h"
 
-static bool precedes(const struct broker_consumer *a, const struct broker_consumer *b) {
+static struct broker_consumer *consumer_of(const void *item) {
+    return *(struct broker_consumer *const *)item;
+}
+
+static bool precedes(const void *left, const void *right, const void *) {
+    const struct broker_consumer *a = consumer_of(left), *b = consumer_of(right);
     return a->priority != b->priority ? a->priority < b->priority : a->turn < b->turn;
 }
 
-static void heap_set(struct broker_takers *takers, size_t at, struct broker_consumer *consumer) {
-    takers->heap[at] = consumer;
-    consumer->taker_place = (uint32_t)at + 1;
+static void place_note(const void *item, size_t at, const void *) {
+    consumer_of(item)->taker_place = (uint32_t)at + 1;
 }
 
-// Puts the consumer at the free index `at`, or as far above or below as the order demands.
+static const struct rt_pqueue_order order = {
+    .item_size = sizeof(struct broker_consumer *), .precedes = precedes, .placed = place_note};
+
 static void heap_settle(struct broker_takers *takers, size_t at, struct broker_consumer *consumer) {
-    struct broker_consumer **heap = takers->heap;
-    for (; at && precedes(consumer, heap[(at - 1) / 2]); at = (at - 1) / 2)
-        heap_set(takers, at, heap[(at - 1) / 2]);
-    for (size_t child = 2 * at + 1; child < takers->count; child = 2 * at + 1) {
-        if (child + 1 < takers->count && precedes(heap[child + 1], heap[child])) child++;
-        if (!precedes(heap[child], consumer)) break;
-        heap_set(takers, at, heap[child]);
-        at = child;
-    }
-    heap_set(takers, at, consumer);
+    rt_pqueue_settle(order, (void *)takers->heap, takers->count, at, (const void *)&consumer);
 }
 
 void broker_takers_offer(struct broker_consumer *consumer) {
@@ -43,7 +41,7 @@ void broker_takers_remove(struct broker_consumer *consumer) {
     struct broker_takers *takers = &consumer->subscription->takers;
     if (!consumer->taker_place) return;
     struct broker_consumer *last = takers->heap[--takers->count];
-    if (last != consumer) heap_settle(takers, consumer->taker_place - 1, last);
+    heap_settle(takers, consumer->taker_place - 1, last);
     consumer->taker_place = 0;
 }
 

@@ -25,12 +25,13 @@ void broker_delays_fini(struct broker_delays *delays) {
 
 // THE HEAP
 
-static bool is_before(const void *left, const void *right) {
+static bool is_before(const void *left, const void *right, const void *) {
     const struct broker_delay *a = left, *b = right;
     return a->at_ms < b->at_ms || (a->at_ms == b->at_ms && a->ordinal < b->ordinal);
 }
 
-static const struct rt_pqueue_order order = {sizeof(struct broker_delay), is_before};
+static const struct rt_pqueue_order order = {.item_size = sizeof(struct broker_delay),
+                                             .precedes = is_before};
 
 static void heap_add(struct broker_delays *delays, struct broker_delay item) {
     if (delays->count == delays->capacity) {
@@ -67,7 +68,7 @@ void broker_delay_run_free(struct broker_delay_run *run) {
 }
 
 static int delay_compare(const void *a, const void *b) {
-    return is_before(a, b) ? -1 : is_before(b, a);
+    return is_before(a, b, NULL) ? -1 : is_before(b, a, NULL);
 }
 
 // Turns the heap into a run.
@@ -188,7 +189,7 @@ static const struct broker_delay *first_find(struct broker_delays *delays, uint6
     rt_list_each_safe (node, &delays->runs) {
         struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
         const struct broker_delay *own = run_first(run, now_ms);
-        if (own && (!first || is_before(own, first))) {
+        if (own && (!first || is_before(own, first, NULL))) {
             first = own;
             *of_run = run;
         } else if (run->at == run->count && run->next_piece == run->piece_count) {

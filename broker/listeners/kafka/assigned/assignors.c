@@ -4,6 +4,7 @@
 #include <stdbool.h>
 
 #include "runtime/mem.h"
+#include "runtime/heap.h"
 
 // Only long chains of different subscriptions need more. They stay a little uneven.
 enum { PASSES_MAX = 32 };
@@ -16,41 +17,32 @@ struct balance {
 
 // THE HEAP
 
-static bool heap_precedes(const struct balance *self, uint32_t a, uint32_t b) {
-    uint32_t left = self->heap[a], right = self->heap[b];
+static bool is_less_loaded(const void *a, const void *b, const void *balance) {
+    const struct balance *self = balance;
+    uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
     if (self->loads[left] != self->loads[right]) return self->loads[left] < self->loads[right];
     return left < right;
 }
 
-static void heap_put(struct balance *self, uint32_t place, uint32_t member) {
-    self->heap[place] = member;
-    self->places[member] = place;
+static void place_note(const void *member, size_t at, const void *balance) {
+    const struct balance *self = balance;
+    self->places[*(const uint32_t *)member] = (uint32_t)at;
 }
 
-static void heap_swap(struct balance *self, uint32_t a, uint32_t b) {
-    uint32_t member = self->heap[a];
-    heap_put(self, a, self->heap[b]);
-    heap_put(self, b, member);
-}
-
-static void heap_raise(struct balance *self, uint32_t place) {
-    for (; place && heap_precedes(self, place, (place - 1) / 2); place = (place - 1) / 2)
-        heap_swap(self, place, (place - 1) / 2);
-}
-
-static void heap_sink(struct balance *self, uint32_t place) {
-    for (uint32_t child; (child = 2 * place + 1) < self->heap_count; place = child) {
-        if (child + 1 < self->heap_count && heap_precedes(self, child + 1, child)) child++;
-        if (!heap_precedes(self, child, place)) return;
-        heap_swap(self, place, child);
-    }
+// Moves the member at `place` to where its load belongs.
+static void heap_settle(struct balance *self, uint32_t place) {
+    const uint32_t member = self->heap[place];
+    const struct rt_pqueue_order order = {sizeof(member), is_less_loaded, place_note, self};
+    rt_pqueue_settle(order, self->heap, self->heap_count, place, &member);
 }
 
 static void heap_fill(struct balance *self, const struct kafka_assignor_topic *topic) {
     assert(topic->subscriber_count > 0);
-    self->heap_count = topic->subscriber_count;
-    for (uint32_t i = 0; i < self->heap_count; i++) heap_put(self, i, topic->subscribers[i]);
-    for (uint32_t i = self->heap_count / 2; i-- > 0;) heap_sink(self, i);
+    for (uint32_t i = 0; i < topic->subscriber_count; i++) {
+        self->heap[i] = topic->subscribers[i];
+        self->heap_count = i + 1;
+        heap_settle(self, i);
+    }
 }
 
 // UNIFORM
@@ -58,7 +50,7 @@ static void heap_fill(struct balance *self, const struct kafka_assignor_topic *t
 static uint32_t least_loaded_take(struct balance *self) {
     uint32_t member = self->heap[0];
     self->loads[member]++;
-    heap_sink(self, 0);
+    heap_settle(self, 0);
     return member;
 }
 
@@ -79,7 +71,7 @@ static bool surplus_move(struct balance *self, const struct kafka_assignor_topic
         if (load <= kept || load <= self->loads[self->heap[0]] + 1) continue;
         topic->owners[i] = least_loaded_take(self);
         self->loads[owner]--;
-        heap_raise(self, self->places[owner]);
+        heap_settle(self, self->places[owner]);
         has_moved = true;
     }
     return has_moved;

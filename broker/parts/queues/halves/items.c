@@ -4,6 +4,7 @@
 
 #include "runtime/digest/sha256.h"
 #include "runtime/mem.h"
+#include "runtime/heap.h"
 
 enum { CHUNK_ITEMS = 128, SLOTS_MIN = 64, HEAP_MIN = 16 };
 
@@ -121,30 +122,18 @@ void half_items_remove(struct half_items *items, struct half_item *item) {
 
 // LINES are binary heaps.
 
-static void heap_put(struct half_heap *heap, size_t place, struct half_item *item) {
-    heap->numbers[place] = item->number;
-    item->place = (uint32_t)place;
+static bool ranks_lower(const void *a, const void *b, const void *items) {
+    return item_at(items, *(const uint32_t *)a)->rank < item_at(items, *(const uint32_t *)b)->rank;
 }
 
-static struct half_item *heap_at(const struct half_items *items, const struct half_heap *heap,
-                                 size_t place) {
-    return item_at(items, heap->numbers[place]);
+static void place_note(const void *number, size_t at, const void *items) {
+    item_at(items, *(const uint32_t *)number)->place = (uint32_t)at;
 }
 
-// Puts the item at the vacant place, or as far above or below it as its rank demands.
-static void heap_fill(const struct half_items *items, struct half_heap *heap, size_t place,
-                      struct half_item *item) {
-    for (; place && heap_at(items, heap, (place - 1) / 2)->rank > item->rank;
-         place = (place - 1) / 2)
-        heap_put(heap, place, heap_at(items, heap, (place - 1) / 2));
-    for (size_t child; (child = 2 * place + 1) < heap->count; place = child) {
-        if (child + 1 < heap->count &&
-            heap_at(items, heap, child + 1)->rank < heap_at(items, heap, child)->rank)
-            child++;
-        if (heap_at(items, heap, child)->rank >= item->rank) break;
-        heap_put(heap, place, heap_at(items, heap, child));
-    }
-    heap_put(heap, place, item);
+static void heap_settle(const struct half_items *items, struct half_heap *heap, size_t place,
+                        uint32_t number) {
+    const struct rt_pqueue_order order = {sizeof(number), ranks_lower, place_note, items};
+    rt_pqueue_settle(order, heap->numbers, heap->count, place, &number);
 }
 
 static void heap_resize(struct half_heap *heap, size_t capacity) {
@@ -154,8 +143,7 @@ static void heap_resize(struct half_heap *heap, size_t capacity) {
 
 static void heap_remove(const struct half_items *items, struct half_heap *heap,
                         const struct half_item *item) {
-    struct half_item *last = heap_at(items, heap, --heap->count);
-    if (last != item) heap_fill(items, heap, item->place, last);
+    heap_settle(items, heap, item->place, heap->numbers[--heap->count]);
     if (heap->capacity > HEAP_MIN && heap->count < heap->capacity / 4)
         heap_resize(heap, heap->capacity / 2);
 }
@@ -169,9 +157,9 @@ void half_items_line_up(struct half_items *items, struct half_item *item, enum h
     if (line == HALF_LINE_NONE) return;
     if (heap->count == heap->capacity)
         heap_resize(heap, heap->capacity ? 2 * heap->capacity : HEAP_MIN);
-    heap_fill(items, heap, heap->count++, item);
+    heap_settle(items, heap, heap->count++, item->number);
 }
 
 struct half_item *half_items_first(const struct half_items *items, enum half_line line) {
-    return items->lines[line].count ? heap_at(items, &items->lines[line], 0) : NULL;
+    return items->lines[line].count ? item_at(items, items->lines[line].numbers[0]) : NULL;
 }

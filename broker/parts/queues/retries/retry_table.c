@@ -85,12 +85,12 @@ void retry_table_remove(struct retry_table *table, uint64_t ordinal) {
 
 // THE HEAP
 
-static bool is_before(const void *left, const void *right) {
+static bool is_before(const void *left, const void *right, const void *) {
     const struct retry_due *a = left, *b = right;
     return a->at_ms < b->at_ms || (a->at_ms == b->at_ms && a->ordinal < b->ordinal);
 }
 
-static const struct rt_pqueue_order order = {sizeof(struct retry_due), is_before};
+static const struct rt_pqueue_order order = {.item_size = sizeof(struct retry_due), .precedes = is_before};
 
 static bool is_current(const struct retry_table *table, const struct retry_due *due) {
     if (!broker_ordinal_set_has(&table->kept, due->ordinal)) return false;
