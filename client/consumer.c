@@ -537,27 +537,22 @@ static void ask(struct client_consumer *consumer, enum client_subscription_reque
 }
 
 // Returns why the broker would not store this acknowledgement, or NULL.
-static const char *storing_fault(const struct client_consumer *consumer, const struct client_id *id,
-                                 bool is_up_to) {
+static const char *storing_fault(const struct client_consumer *consumer,
+                                 const struct client_id *id) {
     const struct client_receiver *receiver = receiver_at(consumer, id);
     if (!receiver) return "the message is of no topic of this consumer";
     if (consumer->is_reader) return "a reader has no stored position";
-    if (is_up_to && !client_receiver_keeps_order(receiver))
-        return "Shared and Key_Shared subscriptions have no cumulative acknowledgements";
     if (id->batch_index >= 0 && id->batch_size > 1 && !consumer->options.acks_within_batches)
         return "the consumer acknowledges only whole batches";
     return NULL;
 }
 
 void client_consumer_ack_stored(struct client_consumer *consumer, const struct client_id *id,
-                                bool is_up_to, struct client_call *call) {
+                                struct client_call *call) {
     struct client_combined_call *combined = RT_NEW(struct client_combined_call);
-    const char *fault = storing_fault(consumer, id, is_up_to);
+    const char *fault = storing_fault(consumer, id);
     combined->call = call;
-    if (is_up_to)
-        client_consumer_ack_up_to(consumer, id);
-    else
-        client_consumer_ack(consumer, id);
+    client_consumer_ack(consumer, id);
     if (!fault) return client_receiver_ask(receiver_at(consumer, id), ASK_STORE, id, 0, combined);
     combined->left = 1;
     combined->result = CLIENT_INVALID;

@@ -116,10 +116,10 @@ void client_consumer_ack(struct client_consumer *consumer, const struct client_i
 // Acknowledges all messages of the topic up to this one. Exclusive and Failover only; otherwise
 // ignored.
 void client_consumer_ack_up_to(struct client_consumer *consumer, const struct client_id *id);
-// As the two functions above, and completes once the broker has stored the acknowledgement, which
+// As client_consumer_ack, and completes once the broker has stored the acknowledgement, which
 // only Geminga's brokers can confirm. A message of a batch needs acks_within_batches.
 void client_consumer_ack_stored(struct client_consumer *consumer, const struct client_id *id,
-                                bool is_up_to, struct client_call *call);
+                                struct client_call *call);
 void client_consumer_negative_ack(struct client_consumer *consumer, const struct client_id *id);
 void client_consumer_redeliver(struct client_consumer *consumer);  // all unacknowledged messages
 // Shared only. A paused consumer sends no permits, and returns the entries that it has not begun.

@@ -133,12 +133,6 @@ void proto_raft_encode_head(const struct proto_raft_message *message, struct rt_
     put_body(message, &out);
 }
 
-size_t proto_raft_payload_size(const struct proto_raft_message *message) {
-    size_t size = message->chunk.size;
-    for (size_t i = 0; i < message->entry_count; i++) size += message->entries[i].data.size;
-    return size;
-}
-
 void proto_raft_encode(const struct proto_raft_message *message, struct rt_writer *w) {
     proto_raft_encode_head(message, w);
     for (size_t i = 0; i < message->entry_count; i++) rt_write_bytes(w, message->entries[i].data);

@@ -80,7 +80,6 @@ struct proto_raft_message {
 // Encodes everything except the payloads; the checksum includes them. Afterwards w->written is the
 // size of the head.
 void proto_raft_encode_head(const struct proto_raft_message *message, struct rt_writer *w);
-size_t proto_raft_payload_size(const struct proto_raft_message *message);
 // Encodes head and payloads together.
 void proto_raft_encode(const struct proto_raft_message *message, struct rt_writer *w);
 

@@ -202,7 +202,6 @@ struct rt_kv_backend {
                                    unsigned column);
     void (*iter_free)(struct rt_kv_iter *iter);
     void (*iter_first)(struct rt_kv_iter *iter);
-    void (*iter_last)(struct rt_kv_iter *iter);
     void (*iter_seek)(struct rt_kv_iter *iter, struct rt_bytes key);
     void (*iter_seek_for_prev)(struct rt_kv_iter *iter, struct rt_bytes key);
     void (*iter_next)(struct rt_kv_iter *iter);

@@ -129,10 +129,6 @@ int64_t rt_read_signed_varint(struct rt_reader *r) {
 
 // WRITERS
 
-void rt_write_le16(struct rt_writer *w, uint16_t value) {
-    rt_write_be16(w, __builtin_bswap16(value));
-}
-
 void rt_write_le32(struct rt_writer *w, uint32_t value) {
     rt_write_be32(w, __builtin_bswap32(value));
 }

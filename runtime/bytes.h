@@ -201,7 +201,6 @@ RT_ALWAYS_INLINE void rt_write_be64(struct rt_writer *w, uint64_t value) {
     rt_write_bytes(w, RT_BYTES(&value, sizeof(value)));
 }
 
-void rt_write_le16(struct rt_writer *w, uint16_t value);
 void rt_write_le32(struct rt_writer *w, uint32_t value);
 void rt_write_le64(struct rt_writer *w, uint64_t value);
 void rt_write_varint(struct rt_writer *w, uint64_t value);

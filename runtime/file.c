@@ -127,13 +127,6 @@ static void op_start(struct rt_file_op *op, rt_file_done_fn *done) {
     op->file->backend->submit(op);
 }
 
-void rt_file_read(struct rt_file_op *op, struct rt_file *file, uint64_t offset, void *memory,
-                  size_t size, rt_file_done_fn *done) {
-    *op = (struct rt_file_op){
-        .kind = RT_FILE_DO_READ, .file = file, .offset = offset, .memory = memory, .size = size};
-    op_start(op, done);
-}
-
 void rt_file_write(struct rt_file_op *op, struct rt_file *file, uint64_t offset,
                    const struct rt_bytes *parts, unsigned part_count, bool sync,
                    rt_file_done_fn *done) {
@@ -147,31 +140,8 @@ void rt_file_write(struct rt_file_op *op, struct rt_file *file, uint64_t offset,
     op_start(op, done);
 }
 
-void rt_file_append(struct rt_file_op *op, struct rt_file *file, const struct rt_bytes *parts,
-                    unsigned part_count, bool sync, rt_file_done_fn *done) {
-    *op = (struct rt_file_op){.kind = RT_FILE_DO_APPEND,
-                              .file = file,
-                              .parts = parts,
-                              .part_count = part_count,
-                              .sync = sync,
-                              .size = parts_size(parts, part_count)};
-    op_start(op, done);
-}
-
 void rt_file_sync(struct rt_file_op *op, struct rt_file *file, rt_file_done_fn *done) {
     *op = (struct rt_file_op){.kind = RT_FILE_DO_SYNC, .file = file, .sync = true};
-    op_start(op, done);
-}
-
-void rt_file_truncate(struct rt_file_op *op, struct rt_file *file, uint64_t size,
-                      rt_file_done_fn *done) {
-    *op = (struct rt_file_op){.kind = RT_FILE_DO_TRUNCATE, .file = file, .size = size};
-    op_start(op, done);
-}
-
-void rt_file_allocate(struct rt_file_op *op, struct rt_file *file, uint64_t size,
-                      rt_file_done_fn *done) {
-    *op = (struct rt_file_op){.kind = RT_FILE_DO_ALLOCATE, .file = file, .size = size};
     op_start(op, done);
 }
 
@@ -261,10 +231,6 @@ void rt_file_close_now(struct rt_file *file) {
 
 rt_err rt_file_size_now(struct rt_file *file, uint64_t *size) {
     return file->backend->size(file, size);
-}
-
-void rt_file_append_at(struct rt_file *file, uint64_t offset) {
-    file->append_offset = offset;
 }
 
 const char *rt_file_path(const struct rt_file *file) {

@@ -64,23 +64,10 @@ struct rt_file_op {
 
 typedef void rt_file_done_fn(struct rt_file_op *op, rt_err err);
 
-void rt_file_read(struct rt_file_op *op, struct rt_file *file, uint64_t offset, void *memory,
-                  size_t size, rt_file_done_fn *done);
 void rt_file_write(struct rt_file_op *op, struct rt_file *file, uint64_t offset,
                    const struct rt_bytes *parts, unsigned part_count, bool sync,
                    rt_file_done_fn *done);
-// Writes at the append position. That is the file's size at opening; each append moves it to its
-// end and each truncate to the new size. Allocations and writes do not move it; rt_file_append_at
-// sets it.
-void rt_file_append(struct rt_file_op *op, struct rt_file *file, const struct rt_bytes *parts,
-                    unsigned part_count, bool sync, rt_file_done_fn *done);
 void rt_file_sync(struct rt_file_op *op, struct rt_file *file, rt_file_done_fn *done);
-void rt_file_truncate(struct rt_file_op *op, struct rt_file *file, uint64_t size,
-                      rt_file_done_fn *done);
-// Extends the file to at least `size` bytes with zeroes that are written and durable, so that later
-// writes within that size change no metadata and fdatasync costs one device write.
-void rt_file_allocate(struct rt_file_op *op, struct rt_file *file, uint64_t size,
-                      rt_file_done_fn *done);
 void rt_file_close(struct rt_file_op *op, struct rt_file *file, rt_file_done_fn *done);
 
 // Opening is rare, so it blocks. `why` names path and reason.
@@ -91,10 +78,11 @@ rt_err rt_file_read_now(struct rt_file *file, uint64_t offset, void *memory, siz
 rt_err rt_file_write_now(struct rt_file *file, uint64_t offset, struct rt_bytes bytes);
 rt_err rt_file_sync_now(struct rt_file *file);
 rt_err rt_file_truncate_now(struct rt_file *file, uint64_t size);
+// Extends the file to at least `size` bytes with zeroes that are written and durable, so that later
+// writes within that size change no metadata and fdatasync costs one device write.
 rt_err rt_file_allocate_now(struct rt_file *file, uint64_t size);
 void rt_file_close_now(struct rt_file *file);  // no operation may be in flight
 rt_err rt_file_size_now(struct rt_file *file, uint64_t *size);
-void rt_file_append_at(struct rt_file *file, uint64_t offset);
 const char *rt_file_path(const struct rt_file *file);
 
 // DIRECTORIES (all blocking). A rename or a new file is durable after rt_dir_sync_now of its

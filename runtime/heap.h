@@ -35,8 +35,9 @@ struct rt_pqueue_order {
     const void *context;
 };
 
-__attribute__((always_inline)) static inline void
-rt_pqueue_place(struct rt_pqueue_order order, void *items, size_t at, const void *item) {
+__attribute__((always_inline)) static inline void rt_pqueue_place(struct rt_pqueue_order order,
+                                                                  void *items, size_t at,
+                                                                  const void *item) {
     void *slot = (char *)items + at * order.item_size;
     memcpy(slot, item, order.item_size);
     if (order.placed) order.placed(slot, at, order.context);

@@ -12,8 +12,6 @@
 // push that raises it from zero starts the writer; if it is above zero after a group, the writer
 // runs again.
 
-enum kv_kind { KV_WRITE, KV_GET, KV_CHECKPOINT };
-
 static struct rt_kv_head *head_of(struct rt_kv *kv) {
     return (struct rt_kv_head *)(void *)kv;
 }
@@ -128,16 +126,16 @@ static void write_push(struct rt_kv_head *head, struct rt_kv_op *op) {
     }
 }
 
-static void op_init(struct rt_kv_op *op, enum kv_kind kind, struct rt_loop *loop, struct rt_kv *kv,
+static void op_init(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv,
                     rt_kv_done_fn *done) {
-    *op = (struct rt_kv_op){.kind = kind, .loop = loop, .kv = kv, .done = done};
+    *op = (struct rt_kv_op){.loop = loop, .kv = kv, .done = done};
 }
 
 void rt_kv_write(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv,
                  struct rt_kv_batch *batch, enum rt_kv_durability durability, rt_kv_done_fn *done) {
     assert(rt_loop_is_current(loop));
     struct rt_kv_head *head = head_of(kv);
-    op_init(op, KV_WRITE, loop, kv, done);
+    op_init(op, loop, kv, done);
     op->batch = batch;
     op->durability = durability;
     bool is_idle = atomic_fetch_add(&head->writes, 1) == 0;
@@ -145,15 +143,11 @@ void rt_kv_write(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv,
     if (is_idle) rt_work_submit(&head->writer, loop, group_write, group_written, "kv write");
 }
 
-// OTHER OPERATIONS, each on a worker of its own
+// READS, each on a worker of its own
 
 static void op_run(struct rt_work *work) {
     struct rt_kv_op *op = rt_container_of(work, struct rt_kv_op, work);
-    if (op->kind == KV_GET) {
-        op->err = rt_kv_get_now(op->kv, NULL, op->column, op->key, op->value);
-    } else {
-        op->err = rt_kv_checkpoint_now(op->kv, op->path);
-    }
+    op->err = rt_kv_get_now(op->kv, NULL, op->column, op->key, op->value);
 }
 
 static void op_ran(struct rt_work *work) {
@@ -163,18 +157,11 @@ static void op_ran(struct rt_work *work) {
 
 void rt_kv_get(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv, unsigned column,
                struct rt_bytes key, struct rt_buf *value, rt_kv_done_fn *done) {
-    op_init(op, KV_GET, loop, kv, done);
+    op_init(op, loop, kv, done);
     op->column = column;
     op->key = key;
     op->value = value;
     rt_work_submit(&op->work, loop, op_run, op_ran, "kv get");
-}
-
-void rt_kv_checkpoint(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv, const char *path,
-                      rt_kv_done_fn *done) {
-    op_init(op, KV_CHECKPOINT, loop, kv, done);
-    op->path = path;
-    rt_work_submit(&op->work, loop, op_run, op_ran, "kv checkpoint");
 }
 
 // BLOCKING CALLS, straight to the backend
@@ -257,10 +244,6 @@ void rt_kv_iter_free(struct rt_kv_iter *iter) {
 
 void rt_kv_iter_first(struct rt_kv_iter *iter) {
     iter_backend(iter)->iter_first(iter);
-}
-
-void rt_kv_iter_last(struct rt_kv_iter *iter) {
-    iter_backend(iter)->iter_last(iter);
 }
 
 void rt_kv_iter_seek(struct rt_kv_iter *iter, struct rt_bytes key) {

@@ -74,12 +74,11 @@ struct rt_kv_op {
     struct rt_kv *kv;
     struct rt_loop *loop;
     void (*done)(struct rt_kv_op *op, rt_err err);
-    unsigned kind, column;
+    unsigned column;
     struct rt_kv_batch *batch;  // write: borrowed until done
     enum rt_kv_durability durability;
     struct rt_bytes key;   // get: borrowed until done
-    struct rt_buf *value;  // get: receives the value; checkpoint: unused
-    const char *path;      // checkpoint: borrowed until done
+    struct rt_buf *value;  // get: receives the value
     rt_err err;
 };
 typedef void rt_kv_done_fn(struct rt_kv_op *op, rt_err err);
@@ -88,10 +87,6 @@ void rt_kv_write(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv,
                  struct rt_kv_batch *batch, enum rt_kv_durability durability, rt_kv_done_fn *done);
 void rt_kv_get(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv, unsigned column,
                struct rt_bytes key, struct rt_buf *value, rt_kv_done_fn *done);
-// Makes a consistent copy of the store in a new directory, with hard links if the file system has
-// them.
-void rt_kv_checkpoint(struct rt_kv_op *op, struct rt_loop *loop, struct rt_kv *kv, const char *path,
-                      rt_kv_done_fn *done);
 
 // Returns RT_ENOTFOUND when the key does not exist. The value replaces the content of the buffer.
 rt_err rt_kv_get_now(struct rt_kv *kv, const struct rt_kv_snapshot *snapshot, unsigned column,
@@ -100,6 +95,8 @@ rt_err rt_kv_try_get(struct rt_kv *kv, unsigned column, struct rt_bytes key,
                      struct rt_buf *value);  // RT_EAGAIN: not in memory, use rt_kv_get
 // Writes memtables to disk, for users of RT_KV_NO_LOG.
 rt_err rt_kv_flush_now(struct rt_kv *kv);
+// Makes a consistent copy of the store in a new directory, with hard links if the file system has
+// them.
 rt_err rt_kv_checkpoint_now(struct rt_kv *kv, const char *path);
 
 struct rt_kv_snapshot *rt_kv_snapshot_take(struct rt_kv *kv);
@@ -111,7 +108,6 @@ struct rt_kv_iter *rt_kv_iter_new(struct rt_kv *kv, const struct rt_kv_snapshot 
                                   unsigned column);
 void rt_kv_iter_free(struct rt_kv_iter *iter);
 void rt_kv_iter_first(struct rt_kv_iter *iter);
-void rt_kv_iter_last(struct rt_kv_iter *iter);
 void rt_kv_iter_seek(struct rt_kv_iter *iter, struct rt_bytes key);           // first key >= key
 void rt_kv_iter_seek_for_prev(struct rt_kv_iter *iter, struct rt_bytes key);  // last key <= key
 void rt_kv_iter_next(struct rt_kv_iter *iter);

@@ -309,12 +309,3 @@ void rt_log_set_level(struct rt_log *log, enum rt_log_level level) {
 enum rt_log_level rt_log_level(const struct rt_log *log) {
     return (enum rt_log_level)atomic_load_explicit(&log->level, memory_order_relaxed);
 }
-
-rt_err rt_log_level_parse(const char *text, enum rt_log_level *level) {
-    for (int i = RT_LOG_DEBUG; i <= RT_LOG_ERROR; i++) {
-        if (strcasecmp(text, rt_log_level_name((enum rt_log_level)i)) != 0) continue;
-        *level = (enum rt_log_level)i;
-        return RT_OK;
-    }
-    return RT_EINVAL;
-}

@@ -56,7 +56,6 @@ void rt_log_close(struct rt_log *log);
 void rt_log_reopen(struct rt_log *log);  // after rotation (SIGHUP); keeps the old file on failure
 void rt_log_set_level(struct rt_log *log, enum rt_log_level level);
 enum rt_log_level rt_log_level(const struct rt_log *log);
-rt_err rt_log_level_parse(const char *text, enum rt_log_level *level);
 
 // For tests and the simulator: lines (without newline) go to `sink` instead.
 struct rt_log_sink {

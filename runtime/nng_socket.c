@@ -90,12 +90,6 @@ void rt_nng_pause(struct rt_nng_socket *socket) {
     backend_of(socket)->pause_changed(socket);
 }
 
-void rt_nng_resume(struct rt_nng_socket *socket) {
-    if (!socket->is_paused || socket->is_closing) return;
-    socket->is_paused = false;
-    backend_of(socket)->pause_changed(socket);
-}
-
 bool rt_nng_deliver(struct rt_nng_socket *socket, uint32_t sender, const struct rt_nng_route *route,
                     struct rt_bytes body) {
     socket->sender = sender;

@@ -78,9 +78,8 @@ rt_err rt_nng_open(struct rt_nng_socket *socket, struct rt_loop *loop,
                    struct rt_why *why);
 void rt_nng_close(struct rt_nng_socket *socket);  // no on_message follows; idempotent
 
-// No on_message follows until the socket is resumed. All peers notice through flow control.
+// No on_message follows. All peers notice through flow control.
 void rt_nng_pause(struct rt_nng_socket *socket);
-void rt_nng_resume(struct rt_nng_socket *socket);
 
 // For on_message: the message has valid credentials. From now on the messages of its connection and
 // their replies are charged to `account`, which is borrowed until the turn ends.

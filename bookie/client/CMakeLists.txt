@@ -13,7 +13,7 @@ gem_planted_bugs(gem_ledger_core recovery.c writer.c)
 # Ledger handles: the rules, carried out with real bookies and metadata.
 gem_library(gem_ledger
     SOURCES access.c archive.c ledger_copy.c ledger_fill.c
-        ledger_await.c ledger_change.c ledger_client.c ledger_close.c ledger_cut.c ledger_force.c ledger_handle.c
+        ledger_change.c ledger_client.c ledger_close.c ledger_cut.c ledger_explicit_lac.c ledger_handle.c
         ledger_lac.c ledger_metadata.c ledger_open.c ledger_place.c ledger_read.c ledger_recover.c ledger_space.c
         ledger_write.c racks.c
     DEPENDS gem_ledger_core gem_bookie_client gem_proto gem_runtime)

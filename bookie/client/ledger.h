@@ -97,7 +97,7 @@ uint64_t ledger_client_free_bytes(struct ledger_client *client, struct rt_bytes 
 struct ledger_op;
 typedef void ledger_op_done_fn(struct ledger_op *op, rt_err err);
 struct ledger_op {
-    int64_t last_confirmed;   // result of ledger_read_lac and ledger_await_lac
+    int64_t last_confirmed;   // result of ledger_read_lac
     ledger_op_done_fn *done;  // private, as are all below
     struct rt_task finish;
     struct ledger_store_op op;
@@ -128,7 +128,7 @@ struct ledger_open {
     struct rt_task finish;
     struct rt_buf password;
     struct ledger_wish wish;
-    bool recovers, delays_changes, defers_sync, takes_numbers;
+    bool recovers, delays_changes;
     const struct rt_bytes *forgetful;
     unsigned forgetful_count;
     rt_err err;
@@ -145,10 +145,6 @@ struct ledger_recipe {
     // replace those of the client, also when a bookie is replaced. NULL: none.
     const char *isolation;
     bool delays_changes;  // delayEnsembleChange
-    // Bookies acknowledge adds before they are durable, and ledger_force confirms them. If a bookie
-    // fails, the writer fails.
-    bool defers_sync;
-    bool takes_numbers;  // the caller numbers the entries, with ledger_append_at
     bool has_id;         // the ledger gets this id; RT_EEXIST: the id is taken
     int64_t id;
 };
@@ -198,12 +194,6 @@ rt_err ledger_append(struct ledger *ledger, struct ledger_add *add, struct rt_sl
 // of the entry. A wrong checksum makes the entry unreadable.
 rt_err ledger_append_summed(struct ledger *ledger, struct ledger_add *add, struct rt_slice payload,
                             uint32_t crc32c, ledger_add_done_fn *done);
-// As ledger_append, for a ledger created with takes_numbers. Numbers may come in any order, and
-// adds complete in the order of their numbers. A missing number therefore holds up all later adds;
-// when the ledger is closed, those fail with RT_ECLOSED. RT_EEXIST: the number is taken. RT_EINVAL:
-// the number is negative.
-rt_err ledger_append_at(struct ledger *ledger, struct ledger_add *add, int64_t entry,
-                        struct rt_slice payload, ledger_add_done_fn *done);
 
 // READING
 
@@ -250,13 +240,6 @@ void ledger_read_fini(struct ledger_read *read);  // releases the payloads
 // Asks the bookies of the last segment for the writer's LAC. The result is at least as high as any
 // LAC that a client has learned before.
 void ledger_read_lac(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn *done);
-// Waits until the LAC is above ledger_last_confirmed, the ledger is closed, or timeout_ms has
-// passed, which is no error. A close may be noticed only when the time has passed.
-void ledger_await_lac(struct ledger *ledger, struct ledger_op *op, uint64_t timeout_ms,
-                      ledger_op_done_fn *done);
-// Makes all acknowledged entries durable on all bookies of the ensemble, then confirms them. Fails
-// if one bookie fails.
-void ledger_force(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn *done);
 // Sends the writer's LAC to the bookies now; see explicit_lac_ms.
 void ledger_write_lac(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn *done);
 // Waits for unfinished adds, then writes the last entry and the length to the metadata. RT_ELOCKED:

@@ -160,7 +160,7 @@ static bool holds_up(const struct ledger *ledger, struct rt_bytes bookie) {
 // The slot of such a bookie that has unanswered adds of this ledger, as a set. 0: none.
 static uint64_t slow_slot(const struct ledger *ledger) {
     const struct ledger_writer *writer = ledger->writer;
-    if (!writer || writer->err || writer->is_changing || writer->options.defers_sync) return 0;
+    if (!writer || writer->err || writer->is_changing) return 0;
     for (unsigned i = 0; i < ledger->shape.ensemble_size; i++) {
         if (writer->slots[i].bytes && holds_up(ledger, rt_bytes_of(ledger->ensemble[i])))
             return ledger_slot_bit(i);

@@ -50,6 +50,5 @@ void ledger_close(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn
     }
     ledger->closing = op;
     ledger->pumped = close_if_ready;
-    if (ledger_writer_has_gap(ledger->writer)) ledger_pump_later(ledger);
     close_if_ready(ledger);
 }

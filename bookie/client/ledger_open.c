@@ -51,8 +51,6 @@ void ledger_open_writer_start(struct ledger_open *open, struct ledger_end end) {
         .slot_bytes_max = 3 * client->options.add_bytes_max,
         .quorum_timeout_ms = client->options.quorum_timeout_ms,
         .delays_changes = open->delays_changes,
-        .defers_sync = open->defers_sync,
-        .takes_numbers = open->takes_numbers,
         .planted_bugs = client->options.planted_writer_bugs};
     ledger_writer_start(ledger, &options);
     ledger_growth_note(ledger);
@@ -182,8 +180,6 @@ void ledger_create(struct ledger_client *client, struct ledger_open *open,
     uint64_t wall_ns = rt_machine_wall_ns(rt_loop_machine(client->loop));
     open->wish = recipe->wish;
     open->delays_changes = recipe->delays_changes;
-    open->defers_sync = recipe->defers_sync;
-    open->takes_numbers = recipe->takes_numbers;
     open->id = recipe->has_id ? recipe->id : -1;
     open->metadata = rt_arena_zero(&open->arena, 1, sizeof(*open->metadata));
     *open->metadata = (struct proto_ledger_metadata){

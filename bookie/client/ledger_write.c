@@ -104,7 +104,6 @@ static void request_send(struct outgoing_request *request) {
     unsigned flags = ledger->recovers ? PROTO_BK_RECOVERY | PROTO_BK_HIGH_PRIORITY : 0;
     // A bookie may remember a fence of an earlier ledger with the id of the copy.
     if (ledger->copy_token) flags |= PROTO_BK_RECOVERY;
-    if (ledger->writer->options.defers_sync) flags |= PROTO_BK_DEFERRED_SYNC;
     const struct bookies_request add = {.kind = PROTO_BK_ADD,
                                         .flags = flags,
                                         .ledger = ledger->id,
@@ -169,9 +168,6 @@ void ledger_writer_pump(struct ledger *ledger) {
             ledger_change_start(ledger, &change, ensemble_written);
         } else if ((write = ledger_writer_next_done(ledger->writer))) {
             add_complete(rt_container_of(write, struct outgoing, write));
-        } else if (ledger->closing && ledger_writer_has_gap(ledger->writer)) {
-            // The missing entries will not be added any more.
-            ledger_writer_stop(ledger->writer, RT_ECLOSED);
         } else {
             break;
         }
@@ -263,18 +259,6 @@ static rt_err may_append(const struct ledger *ledger, int64_t entry, size_t size
     if (ledger->writer->err) return ledger->writer->err;
     if (size > bookies_payload_max(ledger->client->options.bookies)) return RT_ETOOBIG;
     return are_bookies_full(ledger, entry, size) ? RT_EBUSY : RT_OK;
-}
-
-rt_err ledger_append_at(struct ledger *ledger, struct ledger_add *add, int64_t entry,
-                        struct rt_slice payload, ledger_add_done_fn *done) {
-    if (entry < 0) return RT_EINVAL;
-    rt_err err = may_append(ledger, entry, payload.size);
-    if (err) return err;
-    struct outgoing *outgoing = outgoing_new(ledger, payload);
-    outgoing->add = add;
-    *add = (struct ledger_add){.entry = entry, .done = done};
-    return outgoing_start(outgoing, ledger_writer_add_at(ledger->writer, &outgoing->write, entry,
-                                                         payload.size, now_ms(ledger)));
 }
 
 static rt_err append(struct ledger *ledger, struct ledger_add *add, struct rt_slice payload,

@@ -38,11 +38,9 @@ static void complete(struct ledger_writer *writer, struct ledger_write *write, r
     write->err = err;
 }
 
-// True if a completed add is confirmed at once. With deferred sync ledger_force confirms it, and in
-// a recovery closing the ledger does.
+// True if a completed add is confirmed at once. In a recovery, closing the ledger confirms it.
 static bool moves_lac(const struct ledger_writer *writer) {
-    if (writer->options.recovers) return plants(writer, LEDGER_BUG_RECOVERY_CONFIRMS);
-    return !writer->options.defers_sync;
+    return !writer->options.recovers || plants(writer, LEDGER_BUG_RECOVERY_CONFIRMS);
 }
 
 static bool is_complete(const struct ledger_writer *writer, const struct ledger_write *write) {
@@ -51,22 +49,16 @@ static bool is_complete(const struct ledger_writer *writer, const struct ledger_
     return ledger_slot_count(write->acked) >= needed;
 }
 
-bool ledger_writer_has_gap(const struct ledger_writer *writer) {
-    if (rt_list_is_empty(&writer->pending)) return false;
-    int64_t first = rt_container_of(writer->pending.next, struct ledger_write, link)->entry;
-    assert(first == writer->acked.last_entry + 1 || writer->options.takes_numbers);
-    return first != writer->acked.last_entry + 1;
-}
-
 // Completes finished adds from the head of the queue, so that adds complete in order.
 static void complete_ready(struct ledger_writer *writer) {
     if (writer->is_changing && !plants(writer, LEDGER_BUG_LAC_MOVES)) return;
     while (!rt_list_is_empty(&writer->pending)) {
         struct ledger_write *write =
             rt_container_of(writer->pending.next, struct ledger_write, link);
-        if (!is_complete(writer, write) || ledger_writer_has_gap(writer)) return;
+        if (!is_complete(writer, write)) return;
+        assert(write->entry == writer->acked.last_entry + 1);
         writer->acked.last_entry = write->entry;
-        // With numbers chosen by the caller, a later entry may have been written first.
+        // Entries that a recovery writes again bring their own lengths.
         if (write->length > writer->acked.length) writer->acked.length = write->length;
         if (moves_lac(writer)) writer->confirmed = writer->acked;
         complete(writer, write, RT_OK);
@@ -89,12 +81,6 @@ void ledger_writer_stop(struct ledger_writer *writer, rt_err err) {
 // FAILED BOOKIES
 
 static void want_change(struct ledger_writer *writer, uint64_t slots) {
-    if (writer->options.defers_sync) {
-        // A new segment starts behind the last acknowledged entry. With deferred sync the failed
-        // bookie may have lost entries before that, and the others may not have synced them yet.
-        ledger_writer_stop(writer, RT_EUNREACHABLE);
-        return;
-    }
     writer->wanted |= slots & ~writer->changing;
     writer->kept &= ~slots;
 }
@@ -165,23 +151,17 @@ static void send_to_all(struct ledger_writer *writer, struct ledger_write *write
     if (!writer->err) queue_sends(writer, write, slots);
 }
 
-// Inserts the add behind `before` in the queue.
-static rt_err add(struct ledger_writer *writer, struct ledger_write *write, struct rt_list *before,
-                  const struct ledger_end *end, size_t size, uint64_t now_ms) {
+rt_err ledger_writer_add_again(struct ledger_writer *writer, struct ledger_write *write,
+                               size_t size, int64_t length, uint64_t now_ms) {
     if (writer->err) return writer->err;
-    // An add that closes a gap is always accepted. If it were refused, the pending ones could never
-    // complete and make room.
-    bool closes_gap = end->last_entry == writer->acked.last_entry + 1;
-    if (writer->pending_bytes && writer->pending_bytes + size > writer->options.bytes_max &&
-        !(closes_gap && writer->options.takes_numbers))
+    if (writer->pending_bytes && writer->pending_bytes + size > writer->options.bytes_max)
         return RT_EBUSY;
     memset(write, 0, sizeof(*write));
     rt_list_init(&write->send_link);
-    rt_list_insert_before(before->next, &write->link);
-    write->entry = end->last_entry;
-    if (write->entry >= writer->next_entry) writer->next_entry = write->entry + 1;
+    rt_list_push_back(&writer->pending, &write->link);
+    write->entry = writer->next_entry++;
     write->size = size;
-    write->length = writer->next_length = end->length;
+    write->length = writer->next_length = length;
     write->since_ms = now_ms;
     writer->pending_bytes += size;
     if (writer->late) {
@@ -191,28 +171,6 @@ static rt_err add(struct ledger_writer *writer, struct ledger_write *write, stru
     }
     if (!writer->err) send_to_all(writer, write);
     return RT_OK;
-}
-
-rt_err ledger_writer_add_again(struct ledger_writer *writer, struct ledger_write *write,
-                               size_t size, int64_t length, uint64_t now_ms) {
-    const struct ledger_end end = {writer->next_entry, length};
-    return add(writer, write, writer->pending.prev, &end, size, now_ms);
-}
-
-rt_err ledger_writer_add_at(struct ledger_writer *writer, struct ledger_write *write, int64_t entry,
-                            size_t size, uint64_t now_ms) {
-    const struct ledger_end end = {entry, writer->next_length + (int64_t)size};
-    struct rt_list *before = writer->pending.prev;
-    assert(writer->options.takes_numbers);
-    if (writer->err) return writer->err;
-    if (entry < 0 || entry == INT64_MAX) return RT_EINVAL;
-    if (entry <= writer->acked.last_entry) return RT_EEXIST;
-    for (; before != &writer->pending; before = before->prev) {
-        int64_t other = rt_container_of(before, struct ledger_write, link)->entry;
-        if (other == entry) return RT_EEXIST;
-        if (other < entry) break;
-    }
-    return add(writer, write, before, &end, size, now_ms);
 }
 
 rt_err ledger_writer_add(struct ledger_writer *writer, struct ledger_write *write, size_t size,
@@ -263,16 +221,11 @@ void ledger_writer_retry_changes(struct ledger_writer *writer) {
 }
 
 void ledger_writer_replace(struct ledger_writer *writer, uint64_t slots) {
-    assert(!writer->err && !writer->options.defers_sync);
+    assert(!writer->err);
     want_change(writer, slots);
 }
 
-// FORCE AND TIME-OUTS
-
-void ledger_writer_forced(struct ledger_writer *writer, struct ledger_end end) {
-    assert(end.last_entry <= writer->acked.last_entry);
-    if (end.last_entry > writer->confirmed.last_entry) writer->confirmed = end;
-}
+// TIME-OUTS
 
 void ledger_writer_tick(struct ledger_writer *writer, uint64_t now_ms) {
     if (!writer->options.quorum_timeout_ms || rt_list_is_empty(&writer->pending)) return;

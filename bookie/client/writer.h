@@ -45,9 +45,7 @@ struct ledger_writer_options {
     size_t slot_bytes_max;
     uint64_t quorum_timeout_ms;  // 0: an add waits for its ack quorum without limit
     bool delays_changes;         // replaces bookies only when an add cannot complete without that
-    bool defers_sync;            // only ledger_writer_forced moves the LAC; ensembles never change
     bool recovers;               // the LAC stays where the recovery began, see above
-    bool takes_numbers;          // the caller numbers the entries, with ledger_writer_add_at
     unsigned planted_bugs;
 };
 
@@ -82,7 +80,7 @@ struct ledger_writer {
     size_t pending_bytes;
     int64_t next_entry, next_length;
     struct ledger_end acked;      // up to the last add that completed
-    struct ledger_end confirmed;  // up to the LAC: equal to `acked` unless sync is deferred
+    struct ledger_end confirmed;  // up to the LAC: equal to `acked` except in a recovery
     uint64_t wanted, changing;    // slots to be replaced; slots that the current change replaces
     uint64_t late;  // slots that failed after their add was complete: replaced with the next add
     uint64_t kept;  // slots that failed and could not be replaced
@@ -100,10 +98,6 @@ void ledger_writer_init(struct ledger_writer *writer, const struct ledger_writer
 // ended the writer.
 rt_err ledger_writer_add(struct ledger_writer *writer, struct ledger_write *write, size_t size,
                          uint64_t now_ms);
-// As ledger_writer_add, with a number chosen by the caller, in any order. The add completes when
-// all entries before it have. RT_EEXIST: the number is taken.
-rt_err ledger_writer_add_at(struct ledger_writer *writer, struct ledger_write *write, int64_t entry,
-                            size_t size, uint64_t now_ms);
 // As ledger_writer_add, for an entry found by a recovery. It keeps the length that it was first
 // written with.
 rt_err ledger_writer_add_again(struct ledger_writer *writer, struct ledger_write *write,
@@ -119,11 +113,8 @@ void ledger_writer_changed(struct ledger_writer *writer, uint64_t replaced);
 // To be called when new bookies are available: failed bookies that had no successor are tried
 // again. Does nothing if there are none.
 void ledger_writer_retry_changes(struct ledger_writer *writer);
-// Asks for successors of bookies that have not failed. Not with deferred sync.
+// Asks for successors of bookies that have not failed.
 void ledger_writer_replace(struct ledger_writer *writer, uint64_t slots);
-// Reports that all bookies have synced the entries up to `end`, which was writer->acked when the
-// force began.
-void ledger_writer_forced(struct ledger_writer *writer, struct ledger_end end);
 void ledger_writer_tick(struct ledger_writer *writer, uint64_t now_ms);
 // Ends the writer: pending adds complete with err. RT_ELOCKED: according to the metadata another
 // client is recovering the ledger. RT_ECLOSED: the ledger is closed.
@@ -144,9 +135,6 @@ struct ledger_change {
     uint64_t slots;       // with failed bookies
 };
 bool ledger_writer_next_change(struct ledger_writer *writer, struct ledger_change *change);
-
-// True if a number below all pending entries was never added, so that none of them can complete.
-bool ledger_writer_has_gap(const struct ledger_writer *writer);
 
 bool ledger_write_is_idle(const struct ledger_write *write);
 

@@ -42,7 +42,6 @@ gem_library(gem_broker_service
         identity/scram.c
         identity/user_source.c
         resolve/assignment.c
-        resolve/batch.c
         resolve/companions_query.c
         resolve/list_query.c
         resolve/list_watch.c

@@ -7,7 +7,7 @@
 // once. Abandoning a query that is not under way is harmless.
 //
 // Every query ends with RT_EUNREACHABLE if the metadata service is away (service.h, "DEADLINES").
-// Only RT_ENOTFOUND says that something does not exist. Only broker_resolve checks permissions.
+// Only RT_ENOTFOUND says that something does not exist. No query checks permissions.
 // A query's `cause` is the error below its own, for protocols that show it to people; it is
 // RT_ETIMEDOUT if the metadata service is away.
 //
@@ -106,46 +106,6 @@ void broker_resolve_owner_abandon(struct broker_owner_query *query);
 // For broker/node, on the first loop: sets the client with which queries follow redirects. NULL
 // ends its lookups, before it is closed.
 void broker_resolve_set_client(struct broker_service *service, struct client *client);
-
-// MANY NAMES AT ONCE: permission, partitions and owners of each
-
-// Limits of one query. Names beyond them end with RT_ETOOBIG.
-enum { BROKER_RESOLVE_NAMES_MAX = 100000, BROKER_RESOLVE_OWNERS_MAX = 200000 };
-
-struct broker_resolved_owner {
-    rt_err err;  // as of broker_owner_query
-    const char *why;
-    struct broker_location location;
-};
-
-struct broker_resolved {
-    // The errors of broker_resolve_name, broker_permission_check and broker_partitions_query, or
-    // RT_ETIMEDOUT. A missing tenant is RT_EACCESS, as for a tenant of others.
-    rt_err err;
-    const char *why;
-    struct broker_name name;  // unless the name is invalid
-    uint32_t partitions;      // 0: not partitioned
-    // With `finds_owners`: one for each partition, or one for a topic that is not partitioned.
-    // Their queries follow redirects.
-    struct broker_resolved_owner *owners;
-};
-
-struct broker_resolve {
-    const struct rt_bytes *names;  // as clients give them
-    size_t count;
-    // Needs the permission to look each topic up; NULL: the caller has checked that.
-    const struct broker_principal *principal;
-    bool creates, finds_owners;
-    const char *listener;  // as in broker_owner_query, like the next
-    struct rt_bytes network;
-    uint64_t limit_ms;  // what is not known by then gets RT_ETIMEDOUT; 0: no limit
-    // `topics` has `count` items, in the order of `names`.
-    void (*done)(struct broker_resolve *query, const struct broker_resolved *topics);
-
-    struct broker_resolve_batch *batch;  // private
-};
-void broker_resolve(struct broker_service *service, struct broker_resolve *query);
-void broker_resolve_abandon(struct broker_resolve *query);
 
 // THE TOPICS OF A NAMESPACE, with each partition as a topic and without system topics
 

@@ -78,10 +78,6 @@ int64_t meta_client_session_id(const struct meta_client *client) {
     return client->session_id;
 }
 
-const uint8_t *meta_client_password(const struct meta_client *client) {
-    return client->password;
-}
-
 int32_t meta_client_session_timeout_ms(const struct meta_client *client) {
     return client->timeout_ms ? client->timeout_ms : client->options.session_timeout_ms;
 }
@@ -190,12 +186,12 @@ void meta_client_deliver_later(struct meta_client *client) {
     rt_defer(client->loop, &client->deliver);
 }
 
-static void close_start(struct meta_client *client, struct rt_task *closed, bool tell_server) {
+void meta_client_close(struct meta_client *client, struct rt_task *closed) {
     assert(!client->closed && closed && rt_loop_is_current(client->loop));
     client->closed = closed;
     meta_client_outage_fini(client);
     everything_ends(client, RT_ECLOSED);
-    if (tell_server && client->phase == META_CLIENT_READY) {
+    if (client->phase == META_CLIENT_READY) {
         meta_client_session_close(client);
     } else {
         client->phase = META_CLIENT_OVER;
@@ -203,12 +199,4 @@ static void close_start(struct meta_client *client, struct rt_task *closed, bool
         if (client->conn_used) rt_conn_close(&client->conn, RT_OK);
     }
     meta_client_deliver_later(client);
-}
-
-void meta_client_close(struct meta_client *client, struct rt_task *closed) {
-    close_start(client, closed, true);
-}
-
-void meta_client_abandon(struct meta_client *client, struct rt_task *closed) {
-    close_start(client, closed, false);
 }

@@ -67,7 +67,6 @@ rt_err meta_client_open(struct rt_loop *loop, const struct meta_client_options *
                         struct meta_client **client, struct rt_why *why);
 struct meta_client_owner *meta_client_owner(const struct meta_client *client);
 int64_t meta_client_session_id(const struct meta_client *client);  // 0: no session yet
-const uint8_t *meta_client_password(const struct meta_client *client);
 int32_t meta_client_session_timeout_ms(const struct meta_client *client);  // negotiated
 int64_t meta_client_last_zxid(const struct meta_client *client);
 enum meta_client_state meta_client_state(const struct meta_client *client);
@@ -82,9 +81,6 @@ void meta_client_set_read_only(struct meta_client *client, bool is_read_only);
 // Closes the session on the server if there is a connection. Outstanding operations complete with
 // RT_ECLOSED, then `closed` is posted and the client is freed.
 void meta_client_close(struct meta_client *client, struct rt_task *closed);
-// Closes the connection without closing the session, which lives until it expires (for tests and
-// for handing a session over).
-void meta_client_abandon(struct meta_client *client, struct rt_task *closed);
 
 // OPERATIONS
 

@@ -105,11 +105,6 @@ const char *proto_amqp_method_name(uint32_t id) {
     return layout ? layout->name : "unknown";
 }
 
-bool proto_amqp_method_has_content(uint32_t id) {
-    return id == PROTO_AMQP_BASIC_PUBLISH || id == PROTO_AMQP_BASIC_RETURN ||
-           id == PROTO_AMQP_BASIC_DELIVER || id == PROTO_AMQP_BASIC_GET_OK;
-}
-
 // DECODING
 
 // Neighbouring bits share a byte, and no method has more than eight. Returns the last of them.

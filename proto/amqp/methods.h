@@ -115,7 +115,6 @@ struct proto_amqp_method {
 };
 
 const char *proto_amqp_method_name(uint32_t id);  // "queue.declare-ok"; "unknown" for other ids
-bool proto_amqp_method_has_content(uint32_t id);
 
 // Decodes the payload of a method frame, and borrows from it. RT_EUNSUPPORTED: an unknown method.
 // RT_EPROTO: bytes are missing or left over. RT_EINVAL: a table is not valid. `id` is always set.

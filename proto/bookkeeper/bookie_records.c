@@ -70,15 +70,6 @@ void proto_cookie_encode(const struct proto_cookie *cookie, struct rt_buf *out) 
     proto_pb_text_encode(&cookie_message, cookie, out);
 }
 
-bool proto_cookie_equal(const struct proto_cookie *a, const struct proto_cookie *b) {
-    return rt_bytes_equal(a->bookie, b->bookie) &&
-           rt_bytes_equal(a->journal_dirs, b->journal_dirs) &&
-           rt_bytes_equal(a->ledger_dirs, b->ledger_dirs) && a->has_instance == b->has_instance &&
-           a->has_index_dirs == b->has_index_dirs &&
-           (!a->has_instance || rt_bytes_equal(a->instance, b->instance)) &&
-           (!a->has_index_dirs || rt_bytes_equal(a->index_dirs, b->index_dirs));
-}
-
 // LAYOUT: a line with the format version, then factory class and version of the ledger manager.
 
 #define LAYOUT_FORMAT "2"

@@ -89,7 +89,6 @@ struct proto_cookie {
 rt_err proto_cookie_decode(struct rt_bytes text, struct rt_arena *arena,
                            struct proto_cookie *cookie, struct rt_why *why);
 void proto_cookie_encode(const struct proto_cookie *cookie, struct rt_buf *out);
-bool proto_cookie_equal(const struct proto_cookie *a, const struct proto_cookie *b);
 
 // LAYOUT: "2\n<factory class>:1"
 rt_err proto_layout_decode(struct rt_bytes text, struct rt_bytes *factory, int *version);

@@ -79,9 +79,3 @@ const struct proto_kafka_api *const proto_kafka_apis[] = {
     &proto_kafka_delete_share_group_offsets_api,
     NULL,
 };
-
-const struct proto_kafka_api *proto_kafka_api_find(int16_t key) {
-    const struct proto_kafka_api *const *api = proto_kafka_apis;
-    while (*api && (*api)->key != key) api++;
-    return *api;
-}

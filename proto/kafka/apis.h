@@ -6,6 +6,4 @@
 
 extern const struct proto_kafka_api *const proto_kafka_apis[];  // by ascending key, then NULL
 
-const struct proto_kafka_api *proto_kafka_api_find(int16_t key);  // or NULL
-
 #endif

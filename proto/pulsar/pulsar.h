@@ -207,8 +207,6 @@ void proto_pulsar_entry_head_encode(struct rt_bytes metadata, struct rt_bytes pa
                                     struct rt_writer *w);
 // Encodes the magic and the checksum of `summed`, to be sent before an entry that has no checksum.
 void proto_pulsar_checksum_encode(struct rt_bytes summed, struct rt_writer *w);
-void proto_pulsar_broker_metadata_encode(const struct proto_pulsar_broker_metadata *metadata,
-                                         struct rt_writer *w);
 
 // BATCHES: the uncompressed payload holds the messages one after another. Each has the size of its
 // metadata (4 bytes), SingleMessageMetadata, and payload_size bytes of payload. Returns false at

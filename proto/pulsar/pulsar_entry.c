@@ -90,13 +90,6 @@ void proto_pulsar_checksum_encode(struct rt_bytes summed, struct rt_writer *w) {
     rt_write_be32(w, rt_crc32c(0, summed));
 }
 
-void proto_pulsar_broker_metadata_encode(const struct proto_pulsar_broker_metadata *metadata,
-                                         struct rt_writer *w) {
-    rt_write_be16(w, MAGIC_BROKER);
-    rt_write_be32(w, (uint32_t)proto_pb_size(&proto_pulsar_broker_metadata_message, metadata));
-    proto_pb_encode(&proto_pulsar_broker_metadata_message, metadata, w);
-}
-
 bool proto_pulsar_batch_next(struct rt_reader *r, struct rt_arena *arena,
                              struct proto_pulsar_single_metadata *metadata,
                              struct rt_bytes *payload) {

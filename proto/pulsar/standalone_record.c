@@ -17,15 +17,3 @@ rt_err proto_standalone_record_decode(struct rt_bytes value,
     record->data = RT_BYTES(value.data + header_size, value.size - header_size);
     return RT_OK;
 }
-
-void proto_standalone_record_encode(const struct proto_standalone_record *record,
-                                    struct rt_writer *w) {
-    rt_write_be32(w, HEADER_SIZE);
-    rt_write_be32(w, FORMAT);
-    rt_write_be64(w, (uint64_t)record->version);
-    rt_write_be64(w, (uint64_t)record->owner);
-    rt_write_be64(w, (uint64_t)record->created_ms);
-    rt_write_be64(w, (uint64_t)record->modified_ms);
-    rt_write_u8(w, record->is_ephemeral);
-    rt_write_bytes(w, record->data);
-}

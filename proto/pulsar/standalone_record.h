@@ -29,7 +29,5 @@ struct proto_standalone_record {
 // The record borrows from the value. RT_ECORRUPT: the value is not a record.
 rt_err proto_standalone_record_decode(struct rt_bytes value,
                                       struct proto_standalone_record *record);
-void proto_standalone_record_encode(const struct proto_standalone_record *record,
-                                    struct rt_writer *w);
 
 #endif

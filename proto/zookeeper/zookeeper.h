@@ -229,8 +229,6 @@ void proto_zk_reply_header_encode(const struct proto_zk_reply_header *header, st
 // A reply with an error in its header has no body. RT_EPROTO: the body does not match the opcode.
 rt_err proto_zk_reply_body_decode(struct rt_reader *r, int32_t opcode, struct rt_arena *arena,
                                   struct proto_zk_reply *reply);
-rt_err proto_zk_reply_decode(struct rt_bytes payload, int32_t opcode, struct rt_arena *arena,
-                             struct proto_zk_reply *reply);
 
 // Encodes only the header if it has an error. The error code must be one that servers may send.
 void proto_zk_reply_encode(const struct proto_zk_reply *reply, int32_t opcode, struct rt_writer *w);

@@ -239,15 +239,6 @@ rt_err proto_zk_reply_body_decode(struct rt_reader *r, int32_t opcode, struct rt
     return rt_reader_failed(r) ? RT_EPROTO : RT_OK;
 }
 
-rt_err proto_zk_reply_decode(struct rt_bytes payload, int32_t opcode, struct rt_arena *arena,
-                             struct proto_zk_reply *reply) {
-    *reply = (struct proto_zk_reply){.result_count = 0};
-    struct rt_reader r = rt_reader_over(payload);
-    rt_err err = proto_zk_reply_header_decode(&r, &reply->header);
-    if (err || reply->header.err) return err;
-    return proto_zk_reply_body_decode(&r, opcode, arena, reply);
-}
-
 rt_err proto_zk_event_decode(struct rt_reader *r, struct proto_zk_event *event) {
     event->type = read_int(r);
     event->state = read_int(r);

@@ -14,12 +14,6 @@ bool proto_zk_log_header_is_valid(struct rt_bytes header) {
     return header.size >= PROTO_ZK_LOG_HEADER_SIZE && magic == MAGIC && version == VERSION;
 }
 
-void proto_zk_log_header_encode(struct rt_writer *w) {
-    write_int(w, MAGIC);
-    write_int(w, VERSION);
-    write_long(w, 0);
-}
-
 size_t proto_zk_record_size(struct rt_bytes head) {
     struct rt_reader r = rt_reader_over(head);
     uint64_t adler = rt_read_be64(&r);
@@ -35,12 +29,6 @@ rt_err proto_zk_record_decode(struct rt_bytes bytes, struct rt_bytes *body) {
     uint64_t adler = rt_read_be64(&r);
     *body = read_bytes(&r);
     return adler == proto_zk_adler(PROTO_ZK_ADLER_START, *body) ? RT_OK : RT_ECORRUPT;
-}
-
-void proto_zk_record_encode(struct rt_bytes body, struct rt_writer *w) {
-    write_long(w, proto_zk_adler(PROTO_ZK_ADLER_START, body));
-    write_bytes(w, body);
-    rt_write_u8(w, PROTO_ZK_RECORD_END);
 }
 
 // THE FIELDS OF A CHANGE, in the order in which a record has them
@@ -143,47 +131,4 @@ bool proto_zk_txn_has_failed(const struct proto_zk_txn *txn) {
         if (txn->changes[i].type == PROTO_ZK_TXN_ERROR) return true;
     }
     return false;
-}
-
-// ENCODING
-
-static void change_write(struct rt_writer *w, const struct proto_zk_change *change) {
-    unsigned fields = fields_of(change->type);
-    assert(fields);
-    if (fields & PATH) write_bytes(w, change->path);
-    if (fields & DATA) write_bytes(w, change->data);
-    if (fields & ACL) write_acls(w, &change->acl);
-    if (fields & EPHEMERAL) write_bool(w, change->is_ephemeral);
-    if (fields & NUMBER) write_int(w, change->number);
-    if (fields & TTL) write_long(w, change->ttl_ms);
-    if ((fields & PATHS) && !change->paths.is_null) write_strings(w, &change->paths);
-}
-
-static void multi_write(struct rt_writer *w, const struct proto_zk_txn *txn) {
-    struct rt_buf part = {0};
-    write_count(w, txn->count, false);
-    for (size_t i = 0; i < txn->count; i++) {
-        rt_buf_clear(&part);
-        struct rt_writer into_part = rt_writer_into(&part);
-        change_write(&into_part, &txn->changes[i]);
-        write_int(w, txn->changes[i].type);
-        write_bytes(w, rt_buf_bytes(&part));
-    }
-    rt_buf_fini(&part);
-}
-
-void proto_zk_txn_encode(const struct proto_zk_txn *txn, struct rt_writer *w) {
-    assert(txn->is_multi || txn->count == 1);
-    write_long(w, txn->session);
-    write_int(w, txn->cxid);
-    write_long(w, txn->zxid);
-    write_long(w, txn->time_ms);
-    write_int(w, txn->is_multi ? PROTO_ZK_OP_MULTI : txn->changes[0].type);
-    if (txn->is_multi)
-        multi_write(w, txn);
-    else
-        change_write(w, &txn->changes[0]);
-    if (!txn->digest_version) return;
-    write_int(w, txn->digest_version);
-    rt_write_be64(w, txn->digest);
 }

@@ -31,7 +31,6 @@ enum {
 };
 
 bool proto_zk_log_header_is_valid(struct rt_bytes header);
-void proto_zk_log_header_encode(struct rt_writer *w);
 
 // Returns the size of the whole record that begins with `head`. 0: `head` is too short, or no
 // record can begin with it.
@@ -39,7 +38,6 @@ size_t proto_zk_record_size(struct rt_bytes head);
 // Verifies the record at the start of `bytes`. RT_EAGAIN: the record lacks its last byte, as after
 // an interrupted write. RT_ECORRUPT: the record is complete, and its checksum is wrong.
 rt_err proto_zk_record_decode(struct rt_bytes bytes, struct rt_bytes *body);
-void proto_zk_record_encode(struct rt_bytes body, struct rt_writer *w);
 
 struct proto_zk_change {
     int32_t type;
@@ -65,7 +63,6 @@ struct proto_zk_txn {
 // The transaction borrows from the body; its vectors lie in the arena. RT_ECORRUPT: the body does
 // not match its type. RT_EUNSUPPORTED: the table lacks the type.
 rt_err proto_zk_txn_decode(struct rt_bytes body, struct rt_arena *arena, struct proto_zk_txn *txn);
-void proto_zk_txn_encode(const struct proto_zk_txn *txn, struct rt_writer *w);
 // A failed request has a zxid and changes nothing. One error fails a whole multi.
 bool proto_zk_txn_has_failed(const struct proto_zk_txn *txn);
 

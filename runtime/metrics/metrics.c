@@ -265,10 +265,3 @@ bool rt_metrics_scrape_next(struct rt_metrics_scrape *scrape, struct rt_buf *out
     pthread_mutex_unlock(&scrape->metrics->lock);
     return scrape->at < scrape->family_count;
 }
-
-void rt_metrics_render(struct rt_metrics *metrics, struct rt_buf *out) {
-    struct rt_metrics_scrape *scrape = rt_metrics_scrape_new(metrics);
-    bool more = true;
-    while (more) more = rt_metrics_scrape_next(scrape, out, out->size + (64 << 10));
-    rt_metrics_scrape_free(scrape);
-}

@@ -105,9 +105,6 @@ void rt_metric_label(struct rt_buf *labels, const char *name, struct rt_bytes va
 // It takes the lock.
 int64_t rt_metrics_sum(struct rt_metrics *metrics, const char *name);
 
-// Appends the whole registry: families sorted by name, HELP and TYPE once each.
-void rt_metrics_render(struct rt_metrics *metrics, struct rt_buf *out);
-
 // Renders the registry in pieces, so that a scrape of a million series does not hold the lock or
 // the loop for long. Metrics may be registered and unregistered between pieces; a metric that is
 // registered the whole time appears exactly once.

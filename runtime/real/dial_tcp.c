@@ -105,7 +105,6 @@ static void go_on(struct real_dial *dial) {
         int fd = real_tcp_socket(address->any.sa_family, keepalive);
         int code = fd < 0 ? errno : source_bind(dial->loop, fd);
         if (!code && connect(fd, &address->any, real_address_size(address)) != 0) code = errno;
-        real_count_syscalls(rt_loop_machine(dial->loop), 2);
         if (code == EINPROGRESS) {
             dial->fd = fd;
             rt_err err = attempt_watch(dial);

@@ -121,7 +121,6 @@ static void pieces_skip(struct piece_list *list, size_t size) {
 static rt_err pieces_write(const struct real_file *rf, struct piece_list *list, uint64_t offset,
                            int flags) {
     while (list->count > 0) {
-        real_count_syscalls(rf->machine, 1);
         ssize_t written = pwritev2(rf->fd, list->at, list->count, (off_t)offset, flags);
         if (written < 0 && errno == EINTR) continue;
         if (written < 0) return rt_err_from_errno(errno);
@@ -141,7 +140,6 @@ rt_err real_file_write(struct rt_file_op *op) {
 }
 
 rt_err real_file_sync(struct real_file *rf) {
-    real_count_syscalls(rf->machine, 1);
     if (fdatasync(rf->fd) != 0) return rt_err_from_errno(errno);
     rf->is_dirty = false;
     return RT_OK;
@@ -176,7 +174,6 @@ static rt_err file_read(struct rt_file_op *op) {
     uint64_t size = op->size < left ? op->size : left;
     op->done_size = 0;
     while (op->done_size < size) {
-        real_count_syscalls(rf->machine, 1);
         ssize_t got = pread(rf->fd, (char *)op->memory + op->done_size, size - op->done_size,
                             (off_t)(op->offset + op->done_size));
         if (got < 0 && errno == EINTR) continue;
@@ -230,7 +227,6 @@ static rt_err space_reserve(int fd, uint64_t from, uint64_t to, bool *is_reserve
 // a sync.
 static rt_err zeroes_push(struct real_file *rf, uint64_t from, size_t size) {
     if (rf->is_direct) return RT_OK;
-    real_count_syscalls(rf->machine, 1);
     int result = sync_file_range(rf->fd, (off_t)from, (off_t)size,
                                  SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
     // ENOSYS and EPERM: a sandbox refuses the call.

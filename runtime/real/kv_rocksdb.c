@@ -242,7 +242,6 @@ const struct rt_kv_backend *real_kv_backend(void) {
         .iter_new = real_kv_iter_new,
         .iter_free = real_kv_iter_free,
         .iter_first = real_kv_iter_first,
-        .iter_last = real_kv_iter_last,
         .iter_seek = real_kv_iter_seek,
         .iter_seek_for_prev = real_kv_iter_seek_for_prev,
         .iter_next = real_kv_iter_next,

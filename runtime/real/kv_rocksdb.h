@@ -63,7 +63,6 @@ struct rt_kv_iter *real_kv_iter_new(struct rt_kv *kv, const struct rt_kv_snapsho
                                     unsigned column);
 void real_kv_iter_free(struct rt_kv_iter *iter);
 void real_kv_iter_first(struct rt_kv_iter *iter);
-void real_kv_iter_last(struct rt_kv_iter *iter);
 void real_kv_iter_seek(struct rt_kv_iter *iter, struct rt_bytes key);
 void real_kv_iter_seek_for_prev(struct rt_kv_iter *iter, struct rt_bytes key);
 void real_kv_iter_next(struct rt_kv_iter *iter);

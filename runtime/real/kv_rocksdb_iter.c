@@ -33,10 +33,6 @@ void real_kv_iter_first(struct rt_kv_iter *iter) {
     rocksdb_iter_seek_to_first(iter->iterator);
 }
 
-void real_kv_iter_last(struct rt_kv_iter *iter) {
-    rocksdb_iter_seek_to_last(iter->iterator);
-}
-
 void real_kv_iter_seek(struct rt_kv_iter *iter, struct rt_bytes key) {
     rocksdb_iter_seek(iter->iterator, key.size > 0 ? (const char *)key.data : "", key.size);
 }

@@ -99,7 +99,6 @@ static void accept_all(struct tcp_door *door) {
     for (unsigned i = 0; i < ACCEPTS_MAX && !door->closing; i++) {
         union real_address peer;
         socklen_t size = sizeof(peer);
-        real_count_syscalls(rt_loop_machine(door->loop), 1);
         int fd = accept4(door->fd, &peer.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0) return accept_failed(door, errno);
         rt_listener_incoming(door->listener, incoming_new(door, fd, &peer));

@@ -228,12 +228,6 @@ void rt_real_close(struct rt_machine *machine) {
     rt_free(real);
 }
 
-uint64_t rt_real_syscall_estimate(const struct rt_machine *machine) {
-    const struct real_machine *real =
-        (const struct real_machine *)((const char *)machine - offsetof(struct real_machine, base));
-    return atomic_load_explicit(&real->syscalls, memory_order_relaxed);
-}
-
 // CALLS FROM OTHER THREADS
 
 struct call {

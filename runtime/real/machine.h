@@ -25,7 +25,6 @@ struct real_machine {
     bool accept_keepalive, dial_keepalive;  // of TCP connections
     const char *const *sources;
     size_t source_count;
-    _Alignas(64) atomic_uint_fast64_t syscalls;
 };
 
 static inline struct real_machine *real_machine_of(struct rt_machine *machine) {
@@ -52,9 +51,6 @@ void real_detached_submit(struct real_detached *all, struct rt_work *work);
 // Returns false if a call still hangs after 2 s. Then its memory and the machine have to stay.
 [[nodiscard]]
 bool real_detached_free(struct real_detached *all);
-
-// Adds to rt_real_syscall_estimate. From any thread.
-void real_count_syscalls(struct rt_machine *machine, uint64_t count);
 
 uint64_t real_mono_ns(void);
 

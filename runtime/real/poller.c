@@ -70,7 +70,6 @@ static int control(struct real_poller *poller, int operation, const struct real_
     uint64_t generation = poller->slots[source->slot].generation;
     struct epoll_event event = {.events = events | EPOLLET,
                                 .data.u64 = generation << 32 | source->slot};
-    real_count_syscalls(rt_loop_machine(poller->loop), 1);
     return epoll_ctl(poller->epoll_fd, operation, fd, &event);
 }
 

@@ -59,7 +59,5 @@ struct rt_process_stats {
     uint64_t resident_bytes, allocated_bytes, open_files, open_files_max, cpu_ns, start_ns;
 };
 struct rt_process_stats rt_process_stats(void);
-// Number of calls made for streams and files.
-uint64_t rt_real_syscall_estimate(const struct rt_machine *machine);
 
 #endif

@@ -50,12 +50,9 @@ static void rest_queue(const struct rt_splice *route, size_t size) {
 
 // An error of the second socket is met again when the queued rest is sent.
 ssize_t real_splice_move(const struct rt_splice *route, int from_fd, int to_fd, uint64_t *written) {
-    struct rt_machine *machine = rt_loop_machine(route->to->loop);
     const int *fds = route->pipe->fds;
-    real_count_syscalls(machine, 1);
     ssize_t size = splice(from_fd, NULL, fds[1], NULL, MOVE_MAX, SPLICE_F_NONBLOCK);
     if (size <= 0) return size;
-    real_count_syscalls(machine, 1);
     ssize_t sent = splice(fds[0], NULL, to_fd, NULL, (size_t)size, SPLICE_F_NONBLOCK);
     if (sent < 0) sent = 0;
     *written += (uint64_t)sent;

@@ -177,7 +177,6 @@ static void aside_begin(struct tcp_link *link) {
     *aside = (struct aside){
         .link = link, .fd = link->fd, .memory = link->memory, .capacity = link->capacity};
     link->readable = false;
-    real_count_syscalls(machine, 2);
     rt_work_init(&aside->work, link->loop, aside_run, aside_ran, link->step.name);
     real_work_pool_submit(real_machine_of(machine)->receivers, &aside->work);
 }
@@ -196,7 +195,6 @@ static void receive_now(struct tcp_link *link) {
     if (!rt_account_work_begin(account, link->loop))
         return rt_account_await_turn(account, link->loop, &link->turn, turn_came);
     if (account) link->capacity = TURN_BYTES;
-    real_count_syscalls(rt_loop_machine(link->loop), 1);
     link->readable = false;
     ssize_t size = recv(link->fd, link->memory, link->capacity, 0);
     int code = errno;
@@ -253,7 +251,6 @@ static void link_send(struct rt_conn *conn, const struct rt_slice *pieces, unsig
     const struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
     ssize_t size;
     do {
-        real_count_syscalls(rt_loop_machine(link->loop), 1);
         size = sendmsg(link->fd, &message, MSG_NOSIGNAL);
     } while (size < 0 && errno == EINTR);
     if (size > 0) link->written += (uint64_t)size;
@@ -282,7 +279,6 @@ static uint64_t link_read_ns(struct rt_conn *conn) {
     struct tcp_link *link = conn->transport_state;
     int unacknowledged = 0, unsent = 0;
     if (link->fd < 0) return link->read_ns;
-    real_count_syscalls(rt_loop_machine(link->loop), 2);
     if (ioctl(link->fd, SIOCOUTQ, &unacknowledged) || ioctl(link->fd, SIOCOUTQNSD, &unsent))
         return link->read_ns;
     uint64_t taken = link->written - (uint64_t)unacknowledged;
@@ -310,7 +306,6 @@ static void link_ready(struct real_source *source, uint32_t events) {
 
 static void socket_close(struct tcp_link *link) {
     if (link->fd < 0) return;
-    real_count_syscalls(rt_loop_machine(link->loop), 1);
     real_poller_forget(real_loop_poller(link->loop), &link->source);
     close(link->fd);
     link->fd = -1;

@@ -336,7 +336,6 @@ const struct rt_kv_backend *sim_kv_backend(void) {
         .iter_new = sim_kv_iter_new,
         .iter_free = sim_kv_iter_free,
         .iter_first = sim_kv_iter_first,
-        .iter_last = sim_kv_iter_last,
         .iter_seek = sim_kv_iter_seek,
         .iter_seek_for_prev = sim_kv_iter_seek_for_prev,
         .iter_next = sim_kv_iter_next,

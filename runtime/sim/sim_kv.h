@@ -170,7 +170,6 @@ struct rt_kv_iter *sim_kv_iter_new(struct rt_kv *kv, const struct rt_kv_snapshot
                                    unsigned column);
 void sim_kv_iter_free(struct rt_kv_iter *iter);
 void sim_kv_iter_first(struct rt_kv_iter *iter);
-void sim_kv_iter_last(struct rt_kv_iter *iter);
 void sim_kv_iter_seek(struct rt_kv_iter *iter, struct rt_bytes key);
 void sim_kv_iter_seek_for_prev(struct rt_kv_iter *iter, struct rt_bytes key);
 void sim_kv_iter_next(struct rt_kv_iter *iter);

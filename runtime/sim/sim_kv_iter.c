@@ -92,10 +92,6 @@ void sim_kv_iter_first(struct rt_kv_iter *iter) {
     if (iter_may_read(iter)) iter_rest_at(iter, iter->map->head->next[0], true);
 }
 
-void sim_kv_iter_last(struct rt_kv_iter *iter) {
-    if (iter_may_read(iter)) iter_rest_at(iter, iter->map->last, false);
-}
-
 void sim_kv_iter_seek(struct rt_kv_iter *iter, struct rt_bytes key) {
     if (iter_may_read(iter)) iter_rest_at(iter, sim_kv_map_ceiling(iter->map, key), true);
 }

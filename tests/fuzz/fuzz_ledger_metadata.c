@@ -37,7 +37,6 @@ static bool cookie_pass(struct rt_bytes bytes, struct rt_arena *arena, struct rt
         assert(why.text[0]);
         return false;
     }
-    assert(proto_cookie_equal(&cookie, &cookie));
     proto_cookie_encode(&cookie, out);
     return true;
 }

@@ -6,6 +6,8 @@
 #include "proto/zookeeper/zookeeper_snapshot.h"
 #include "proto/zookeeper/zookeeper_txn.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/pulsar_formats.h"
+#include "tests/lib/zookeeper_formats.h"
 
 // Decodes the bytes and appends the encoded result to `out`. Returns false if they are malformed.
 typedef bool pass(struct rt_bytes bytes, struct rt_arena *arena, struct rt_buf *out);
@@ -14,7 +16,7 @@ static bool txn_pass(struct rt_bytes bytes, struct rt_arena *arena, struct rt_bu
     struct proto_zk_txn txn;
     struct rt_writer w = rt_writer_into(out);
     if (proto_zk_txn_decode(bytes, arena, &txn)) return false;
-    proto_zk_txn_encode(&txn, &w);
+    test_zk_txn_encode(&txn, &w);
     return true;
 }
 
@@ -23,7 +25,7 @@ static bool record_pass(struct rt_bytes bytes, struct rt_arena *arena, struct rt
     struct rt_bytes body;
     struct rt_writer w = rt_writer_into(out);
     if (proto_zk_record_decode(bytes, &body)) return false;
-    proto_zk_record_encode(body, &w);
+    test_zk_record_encode(body, &w);
     assert(out->size == proto_zk_record_size(bytes));
     return true;
 }
@@ -43,7 +45,7 @@ static bool standalone_pass(struct rt_bytes bytes, struct rt_arena *arena, struc
     struct proto_standalone_record record;
     struct rt_writer w = rt_writer_into(out);
     if (proto_standalone_record_decode(bytes, &record)) return false;
-    proto_standalone_record_encode(&record, &w);
+    test_standalone_record_encode(&record, &w);
     return true;
 }
 

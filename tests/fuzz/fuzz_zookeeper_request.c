@@ -8,6 +8,7 @@
 #include "proto/zookeeper/zookeeper.h"
 #include "proto/zookeeper/zookeeper_path.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/zookeeper_formats.h"
 
 static const int32_t opcodes[] = {
 #define OP_CODE(id, code, ...) code,
@@ -52,7 +53,7 @@ static bool errors_are_sendable(const struct proto_zk_reply *reply) {
 static bool reply_pass(struct rt_bytes bytes, int32_t opcode, struct rt_buf *out) {
     struct rt_arena arena = {0};
     struct proto_zk_reply reply;
-    rt_err err = proto_zk_reply_decode(bytes, opcode, &arena, &reply);
+    rt_err err = test_zk_reply_decode(bytes, opcode, &arena, &reply);
     bool encodes = !err && errors_are_sendable(&reply);
     struct rt_writer w = rt_writer_into(out);
     if (encodes) proto_zk_reply_encode(&reply, opcode, &w);

@@ -1,4 +1,5 @@
 #include "tests/lib/conformance_file.h"
+#include "tests/lib/file_ops.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -148,18 +149,18 @@ static void flight_start(struct file_run *run, const struct file_step *step) {
     }
     run->starting = true;
     if (step->kind == FILE_APPEND) {
-        rt_file_append(op, run->file, flight->parts, parts, step->sync, flight_done);
+        test_file_append(op, run->file, flight->parts, parts, step->sync, flight_done);
     } else if (step->kind == FILE_WRITE) {
         rt_file_write(op, run->file, step->offset, flight->parts, parts, step->sync, flight_done);
     } else if (step->kind == FILE_READ) {
         size_t asked = step->size ? (size_t)step->size : size;
-        rt_file_read(op, run->file, step->offset, flight->memory, asked, flight_done);
+        test_file_read(op, run->file, step->offset, flight->memory, asked, flight_done);
     } else if (step->kind == FILE_SYNC) {
         rt_file_sync(op, run->file, flight_done);
     } else if (step->kind == FILE_TRUNCATE) {
-        rt_file_truncate(op, run->file, step->size, flight_done);
+        test_file_truncate(op, run->file, step->size, flight_done);
     } else if (step->kind == FILE_ALLOCATE) {
-        rt_file_allocate(op, run->file, step->size, flight_done);
+        test_file_allocate(op, run->file, step->size, flight_done);
     } else {
         rt_file_close(op, run->file, flight_done);
         run->file = NULL;
@@ -183,7 +184,7 @@ static void size_check(struct file_run *run, const struct file_step *step) {
 static void step_take(struct file_run *run, const struct file_step *step) {
     switch (step->kind) {
     case FILE_OPEN: file_open(run, 0); break;
-    case FILE_APPEND_AT: rt_file_append_at(run->file, step->offset); break;
+    case FILE_APPEND_AT: test_file_append_at(run->file, step->offset); break;
     case FILE_SIZE: size_check(run, step); break;
     case FILE_FAULT_ON: run->fault(run, true); break;
     case FILE_FAULT_OFF: run->fault(run, false); break;

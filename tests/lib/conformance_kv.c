@@ -97,7 +97,7 @@ static void all_forwards(struct rt_kv_iter *iter, struct rt_buf *out) {
 
 // Prints in ascending order, although the iterator moves backwards.
 static void all_backwards(struct rt_kv_iter *iter, struct rt_buf *out) {
-    for (rt_kv_iter_last(iter); rt_kv_iter_valid(iter); rt_kv_iter_prev(iter)) {
+    for (kv_iter_seek_end(iter); rt_kv_iter_valid(iter); rt_kv_iter_prev(iter)) {
         struct rt_buf longer = {0};
         pair_print(&longer, iter);
         rt_buf_append(&longer, rt_buf_bytes(out));

@@ -61,4 +61,9 @@ void kv_run_expect_value(struct kv_run *run, unsigned column, const char *key, c
 void kv_run_expect_all(struct kv_run *run, const struct rt_kv_snapshot *snapshot, unsigned column,
                        const char *expected);
 
+// Goes to the last key, by a key above all keys of the tests.
+static inline void kv_iter_seek_end(struct rt_kv_iter *iter) {
+    rt_kv_iter_seek_for_prev(iter, RT_BYTES_LITERAL("\xff\xff\xff\xff\xff\xff\xff\xff\xff"));
+}
+
 #endif

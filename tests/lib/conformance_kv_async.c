@@ -92,25 +92,20 @@ void a_completion_may_start_another_write(struct kv_run *run) {
     talk_start(run, true);
 }
 
-// READS AND CHECKPOINTS
+// READS
 
 struct read_talk {
     struct kv_run *run;
-    struct rt_kv_op present, absent, checkpoint;
+    struct rt_kv_op present, absent;
     struct rt_buf present_value, absent_value;
-    char *path;
     unsigned answered;
 };
 
 static void one_answered(struct read_talk *talk) {
-    if (++talk->answered < 3) return;
+    if (++talk->answered < 2) return;
     struct kv_run *run = talk->run;
-    kv_run_close(run);
-    KV_EXPECT_ERR(run, kv_run_open(run, "copy", KV_COLUMNS, false, NULL), RT_OK);
-    if (run->kv) kv_run_expect_all(run, NULL, KV_PLAIN, "k=value ");
     rt_buf_fini(&talk->present_value);
     rt_buf_fini(&talk->absent_value);
-    rt_free(talk->path);
     rt_free(talk);
     kv_run_end(run);
 }
@@ -128,23 +123,15 @@ static void absent_done(struct rt_kv_op *op, rt_err err) {
     one_answered(talk);
 }
 
-static void checkpoint_done(struct rt_kv_op *op, rt_err err) {
-    struct read_talk *talk = rt_container_of(op, struct read_talk, checkpoint);
-    KV_EXPECT(talk->run, err == RT_OK);
-    one_answered(talk);
-}
-
-void asynchronous_reads_and_checkpoints_complete(struct kv_run *run) {
+void asynchronous_reads_complete(struct kv_run *run) {
     struct rt_loop *loop = rt_machine_loop(run->machine, 0);
     struct read_talk *talk = RT_NEW(struct read_talk);
     talk->run = run;
-    talk->path = kv_run_path(run, "copy");
     rt_buf_append(&talk->absent_value, RT_BYTES_LITERAL("left over"));
     kv_run_put(run, KV_PLAIN, "k", "value", RT_KV_LAZY);
     rt_kv_get(&talk->present, loop, run->kv, KV_PLAIN, RT_BYTES_LITERAL("k"), &talk->present_value,
               present_done);
     rt_kv_get(&talk->absent, loop, run->kv, KV_PLAIN, RT_BYTES_LITERAL("no"), &talk->absent_value,
               absent_done);
-    rt_kv_checkpoint(&talk->checkpoint, loop, run->kv, talk->path, checkpoint_done);
     KV_EXPECT(run, talk->answered == 0);
 }

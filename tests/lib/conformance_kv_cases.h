@@ -36,7 +36,7 @@
 // conformance_kv_async.c
 #define KV_STARTS(X)                                          \
     X(asynchronous_writes_are_applied_and_completed_in_order) \
-    X(asynchronous_reads_and_checkpoints_complete)            \
+    X(asynchronous_reads_complete)                            \
     X(a_completion_may_start_another_write)
 
 #define KV_CASE_CHECK(case_name) {.name = #case_name, .check = case_name},

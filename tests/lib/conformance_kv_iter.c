@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "tests/lib/conformance_kv_cases.h"
+#include "tests/lib/conformance_kv.h"
 
 static bool iter_is_at(struct rt_kv_iter *iter, const char *key) {
     if (!key) return !rt_kv_iter_valid(iter);
@@ -45,7 +46,7 @@ void iterators_over_an_empty_column_have_no_position(struct kv_run *run) {
     KV_EXPECT(run, !rt_kv_iter_valid(iter));
     rt_kv_iter_first(iter);
     KV_EXPECT(run, iter_is_at(iter, NULL));
-    rt_kv_iter_last(iter);
+    kv_iter_seek_end(iter);
     KV_EXPECT(run, iter_is_at(iter, NULL));
     rt_kv_iter_seek(iter, rt_bytes_of("k"));
     KV_EXPECT(run, iter_is_at(iter, NULL));
@@ -105,7 +106,7 @@ void iterators_move_forwards_and_backwards(struct kv_run *run) {
     KV_EXPECT(run, iter_is_at(iter, "c"));
     rt_kv_iter_next(iter);
     KV_EXPECT(run, iter_is_at(iter, NULL));
-    rt_kv_iter_last(iter);
+    kv_iter_seek_end(iter);
     KV_EXPECT(run, iter_is_at(iter, "c"));
     rt_kv_iter_prev(iter);
     rt_kv_iter_next(iter);

@@ -217,6 +217,7 @@ gem_sim_test(failover
 gem_sim_test(service_seam
     SOURCES service/stage.c service/test_identity.c service/test_listener.c service/test_resolve.c
         service/attaching.c service/test_attach.c service/test_topic_load.c service/test_logins.c
+        service/resolve_batch.c
         ledger/founder.c ledger/nodes.c ledger/stack.c
     DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)

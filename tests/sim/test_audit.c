@@ -11,6 +11,7 @@
 #include "runtime/metrics/metrics.h"
 #include "runtime/sim/sim.h"
 #include "runtime/text_file.h"
+#include "tests/lib/metrics_text.h"
 
 enum { LOOPS = 3, WINDOW_LINES = 1000, FLOOD = 20000 };
 
@@ -152,7 +153,7 @@ Test(audit, floods_push_out_no_change_and_no_quiet_client_and_all_events_are_cou
     rt_sim_run_for(world.sim, 10 * RT_NS_PER_S);
     on_loop(1, flood);
     on_loop(2, flood);
-    rt_metrics_render(world.machine->metrics, &metrics);
+    test_metrics_render(world.machine->metrics, &metrics);
     rt_buf_append(&metrics, RT_BYTES("", 1));
     cr_assert(strstr((char *)metrics.data, "geminga_audit_events_total{event=\"change\"} 3\n"));
     on_loop(0, stop);

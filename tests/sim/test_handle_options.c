@@ -44,18 +44,6 @@ Test(sim_handles, a_late_receipt_is_not_taken_for_a_later_message_with_the_same_
     all_close();
 }
 
-Test(sim_handles, a_flush_sends_an_open_batch_and_waits_for_its_results) {
-    stage_open(test_seed(), false, NULL);
-    writers_open(&(struct test_writer){
-        .wanted = 5, .options = {.batches = true, .batch_delay_us = UINT64_C(3600000000)}});
-    EACH_PLACE (i) {
-        cr_assert_eq(writers[i].completed, 0);
-        cr_assert_eq(test_writer_flush(&writers[i]), 5);
-    }
-    writers_await();
-    all_close();
-}
-
 Test(sim_handles, writers_get_exclusive_access_in_turn_and_are_fenced) {
     stage_open(test_seed(), false, NULL);
     EACH_PLACE (i) {

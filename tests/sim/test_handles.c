@@ -268,7 +268,7 @@ Test(sim_handles, what_was_reported_as_stored_is_there_after_the_owner_is_killed
 // ACKNOWLEDGEMENTS
 
 // The owner is killed at the moment of the result.
-static void stored_ack_survive(bool is_local, enum test_action action) {
+static void stored_ack_survive(bool is_local) {
     static const struct test_subscriber model = {
         .options = {.subscription = "s", .acks_within_batches = true}};
     memset(writers, 0, sizeof(writers));
@@ -280,24 +280,21 @@ static void stored_ack_survive(bool is_local, enum test_action action) {
     unsigned place = is_local ? owner * LOOPS : other;
     subscriber_open(place, &model);
     AWAIT(subscribers[place].count == 2 * PLACES);
-    unsigned acked = action == TEST_ACK_STORED ? 1 : 3;
     const struct test_delivery last = subscribers[place].deliveries[2];
-    cr_assert_eq(test_subscriber_act(&subscribers[place], action, 2), BROKER_HANDLE_OK);
+    cr_assert_eq(test_subscriber_act(&subscribers[place], TEST_ACK_STORED, 2), BROKER_HANDLE_OK);
     rt_sim_crash(stage_node(owner), RT_SIM_KILL);
     subscriber_close(place);
     subscriber_open(other, &model);
-    AWAIT(subscribers[other].count >= 2 * PLACES - acked);
+    AWAIT(subscribers[other].count >= 2 * PLACES - 1);
     stage_run(2000);
-    cr_assert_eq(subscribers[other].count, 2 * PLACES - acked);
+    cr_assert_eq(subscribers[other].count, 2 * PLACES - 1);
     cr_assert_eq(subscribers[other].copies[last.from][last.number], 0);
     all_close();
 }
 
 Test(sim_handles, an_acknowledgement_that_was_reported_as_stored_survives_a_kill) {
-    stored_ack_survive(true, TEST_ACK_STORED);
-    stored_ack_survive(false, TEST_ACK_STORED);
-    stored_ack_survive(true, TEST_ACK_UP_TO_STORED);
-    stored_ack_survive(false, TEST_ACK_UP_TO_STORED);
+    stored_ack_survive(true);
+    stored_ack_survive(false);
 }
 
 Test(sim_handles, an_acknowledgement_that_would_not_be_stored_fails) {
@@ -307,8 +304,6 @@ Test(sim_handles, an_acknowledgement_that_would_not_be_stored_fails) {
     EACH_PLACE (i) {
         AWAIT(subscribers[i].count == 2 * PLACES);
         cr_assert_eq(test_subscriber_act(&subscribers[i], TEST_ACK_STORED, 0),
-                     BROKER_HANDLE_INVALID);
-        cr_assert_eq(test_subscriber_act(&subscribers[i], TEST_ACK_UP_TO_STORED, 1),
                      BROKER_HANDLE_INVALID);
     }
     all_close();

@@ -93,29 +93,6 @@ static void append(void) {
     }
 }
 
-// Adds the entries in descending order of their ids.
-static void append_backwards(void) {
-    hand.err = RT_OK;
-    hand.left = ADDS;
-    for (int i = ADDS - 1; i >= 0; i--) {
-        struct rt_slice payload = rt_slice_static(RT_BYTES_LITERAL("payload"));
-        cr_assert_not(ledger_append_at(hand.ledger, &hand.adds[i], i, payload, added));
-    }
-}
-
-// This add has to fail when the ledger is closed, because an entry with a lower id is missing.
-static void added_in_vain(struct ledger_add *add, rt_err err) {
-    (void)add;
-    hand.left = err == RT_ECLOSED ? 0 : 1;
-}
-
-static void append_behind_a_gap(void) {
-    struct rt_slice payload = rt_slice_static(RT_BYTES_LITERAL("payload"));
-    hand.left = 1;
-    cr_assert_not(ledger_append_at(hand.ledger, &hand.adds[0], ADDS + 1, payload, added_in_vain));
-    done(RT_OK);
-}
-
 static void append_one(void) {
     struct rt_slice payload = rt_slice_static(RT_BYTES_LITERAL("payload"));
     hand.err = RT_OK;
@@ -137,22 +114,6 @@ static void operated(struct ledger_op *op, rt_err err) {
 
 static void read_lac(void) {
     ledger_read_lac(hand.other, &hand.op, operated);
-}
-
-static void await_lac(void) {
-    ledger_await_lac(hand.other, &hand.op, 60000, operated);
-}
-
-// Waits for a new LAC (last add confirmed) and adds an entry meanwhile. The new entry tells
-// followers that all entries before it are confirmed.
-static void await_and_append(void) {
-    await_lac();
-    append_one();
-    hand.left = 2;  // the step ends with the wait, not with the add
-}
-
-static void force(void) {
-    ledger_force(hand.ledger, &hand.op, operated);
 }
 
 static void write_lac(void) {
@@ -303,24 +264,6 @@ Test(ledger_handles, an_explicit_lac_confirms_the_last_entry_to_followers, .time
     end();
 }
 
-Test(ledger_handles, a_follower_waits_for_new_entries, .timeout = 300) {
-    begin();
-    create_and_fill();
-    cr_assert_not(act(follow));
-    hand.other = hand.open.ledger;
-    uint64_t since = rt_sim_now(quiet.sim);
-    cr_assert_not(act(await_and_append));
-    cr_assert_eq(hand.op.last_confirmed, ADDS - 1);
-    cr_assert_lt(rt_sim_now(quiet.sim) - since, 30 * RT_NS_PER_S,
-                 "the new LAC ended the wait, not the time limit");
-    cr_assert_not(act(await_lac), "a wait without new entries ends without an error");
-    cr_assert_eq(hand.op.last_confirmed, ADDS - 1);
-    cr_assert_not(act(close_ledger));
-    cr_assert_not(act(await_lac));
-    cr_assert_eq(hand.op.last_confirmed, ADDS);
-    end();
-}
-
 Test(ledger_handles, an_idle_writer_sends_its_lac, .timeout = 300) {
     begin_with(1000, false);
     create_and_fill();
@@ -331,18 +274,16 @@ Test(ledger_handles, an_idle_writer_sends_its_lac, .timeout = 300) {
     end();
 }
 
-Test(ledger_handles, the_caller_may_choose_ledger_id_and_entry_ids, .timeout = 300) {
+Test(ledger_handles, the_caller_may_choose_the_ledger_id, .timeout = 300) {
     begin();
-    hand.recipe.takes_numbers = hand.recipe.has_id = true;
+    hand.recipe.has_id = true;
     hand.recipe.id = 4711;
     cr_assert_not(act(create), "%s", hand.open.why.text);
     hand.ledger = hand.open.ledger;
     cr_assert_eq(ledger_id(hand.ledger), 4711);
     cr_assert_eq(act(create), RT_EEXIST);
-    cr_assert_not(act(append_backwards));
-    cr_assert_not(act(append_behind_a_gap));
+    cr_assert_not(act(append));
     cr_assert_not(act(close_ledger));
-    cr_assert_eq(hand.left, 0);
     cr_assert_eq(ledger_last_confirmed(hand.ledger), ADDS - 1);
     cr_assert_eq(ledger_length(hand.ledger), ADDS * 7);
     end();
@@ -355,18 +296,6 @@ Test(ledger_handles, bookies_report_their_free_space, .timeout = 300) {
         struct rt_bytes id = bookie_registry_at(hand.stack.registry, i)->id;
         cr_assert_gt(ledger_client_free_bytes(hand.stack.client, id), 1);
     }
-    end();
-}
-
-Test(ledger_handles, with_deferred_sync_entries_are_confirmed_by_a_force, .timeout = 300) {
-    begin();
-    hand.recipe.defers_sync = true;
-    create_and_fill();
-    cr_assert_eq(ledger_last_confirmed(hand.ledger), -1);
-    cr_assert_not(act(force));
-    cr_assert_eq(hand.op.last_confirmed, ADDS - 1);
-    cr_assert_not(act(close_ledger));
-    cr_assert_eq(ledger_length(hand.ledger), ADDS * 7);
     end();
 }
 

@@ -329,12 +329,21 @@ class Unused(Tree):
         self.write("cli/main.c", 'int main(void) {\n    return *"wire_read";  // wire_read()\n}\n')
         self.assert_violation("proto/wire.c", "\nrt_err wire_read(int a, int b) {\n}\n", 2, "nothing uses wire_read()")
 
-    def test_tables_macros_tests_and_the_public_header_are_users(self):
+    def test_a_tag_and_a_member_are_no_use(self):
+        self.write("cli/main.c", "int main(void) {\n    struct wire a;\n    return a.wire + b->wire;\n}\n")
+        self.assert_violation("proto/wire.c", "void wire(void) {\n}\n", 1, "nothing uses wire()")
+
+    def test_a_test_is_a_user_only_of_the_simulator_and_of_listed_functions(self):
+        self.write("tests/unit/test_wire.c", "Test(wire, runs) {\n    in_test(in_sim(), admin_tables());\n}\n")
+        self.assert_clean("runtime/sim/a.c", "void in_sim(void) {\n}\n")
+        self.assert_clean("broker/a.c", "void admin_tables(void) {\n}\n")
+        self.assert_violation("proto/wire.c", "void in_test(void) {\n}\n", 1, "only tests use in_test()")
+
+    def test_tables_macros_and_the_public_header_are_users(self):
         self.write("proto/rows.inc", "{.check = in_table},\n")
         self.write("proto/rows.c", "#define ROW(name) wire_##name##_run\nconst struct row rows[] = {ROW(pasted)};\n")
-        self.write("tests/unit/test_wire.c", "Test(wire, runs) {\n    in_test();\n}\n")
         self.write("client/blocking/geminga.h", "void exported(void);\n")
-        names = ("in_table", "wire_pasted_run", "in_test", "exported")
+        names = ("in_table", "wire_pasted_run", "exported")
         self.assert_clean("proto/wire.c", "".join(f"void {name}(void) {{\n}}\n" for name in names))
 
 

@@ -484,11 +484,6 @@ struct rt_bytes bookie_cache_body(const struct bookie_cache_half *half,
     return RT_BYTES(half->segments[entry->segment]->data + entry->offset, entry->size);
 }
 
-struct rt_slice bookie_cache_slice(const struct bookie_cache_half *half,
-                                   const struct bookie_cached_entry *entry) {
-    return rt_slice_of_slab(half->segments[entry->segment], entry->offset, entry->size);
-}
-
 const struct bookie_cached_entry *bookie_cache_next(struct bookie_cache_cursor *cursor) {
     if (cursor->run == cursor->ledger->run_count) return NULL;
     const struct bookie_cached_run *run = cursor->ledger->runs[cursor->run];

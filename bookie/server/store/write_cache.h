@@ -86,9 +86,6 @@ const struct bookie_cached_entry *bookie_cache_find(const struct bookie_cached_l
                                                     int64_t entry);
 struct rt_bytes bookie_cache_body(const struct bookie_cache_half *half,
                                   const struct bookie_cached_entry *entry);
-// The slice holds a reference to the segment.
-struct rt_slice bookie_cache_slice(const struct bookie_cache_half *half,
-                                   const struct bookie_cached_entry *entry);
 int64_t bookie_cache_last(const struct bookie_cached_ledger *ledger);
 void bookie_cache_drop(struct bookie_cache_half *half, int64_t ledger);
 // Marks the entries of a durable extent as placed if their bodies are still these, and keeps the

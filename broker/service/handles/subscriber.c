@@ -178,28 +178,15 @@ size_t broker_subscriber_release(struct broker_subscriber *subscriber) {
     return subscriber->lifetime.is_closing ? 0 : client_consumer_release(subscriber->consumer);
 }
 
-static void acknowledge(struct broker_subscriber *self, const struct broker_message_id *id,
-                        bool is_up_to, struct broker_handle_call *stored) {
-    const struct client_id converted = broker_message_id_to_client(id);
-    assert(self->is_open);
-    if (stored)
-        client_consumer_ack_stored(self->consumer, &converted, is_up_to,
-                                   broker_handle_call_wrap(stored));
-    else if (is_up_to)
-        client_consumer_ack_up_to(self->consumer, &converted);
-    else
-        client_consumer_ack(self->consumer, &converted);
-}
-
 void broker_subscriber_ack(struct broker_subscriber *subscriber, const struct broker_message_id *id,
                            struct broker_handle_call *stored) {
-    acknowledge(subscriber, id, false, stored);
-}
-
-void broker_subscriber_ack_up_to(struct broker_subscriber *subscriber,
-                                 const struct broker_message_id *id,
-                                 struct broker_handle_call *stored) {
-    acknowledge(subscriber, id, true, stored);
+    const struct client_id converted = broker_message_id_to_client(id);
+    assert(subscriber->is_open);
+    if (stored)
+        client_consumer_ack_stored(subscriber->consumer, &converted,
+                                   broker_handle_call_wrap(stored));
+    else
+        client_consumer_ack(subscriber->consumer, &converted);
 }
 
 void broker_subscriber_give_back(struct broker_subscriber *subscriber,

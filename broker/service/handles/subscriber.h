@@ -92,10 +92,6 @@ size_t broker_subscriber_release(struct broker_subscriber *subscriber);
 // of a batch this needs acks_within_batches.
 void broker_subscriber_ack(struct broker_subscriber *subscriber, const struct broker_message_id *id,
                            struct broker_handle_call *stored);
-// Acknowledges all messages of the topic up to this one. Exclusive and Failover only.
-void broker_subscriber_ack_up_to(struct broker_subscriber *subscriber,
-                                 const struct broker_message_id *id,
-                                 struct broker_handle_call *stored);
 // Has a message delivered again, now or after give_back_delay_ms. With Exclusive and Failover all
 // unacknowledged messages of its topic are delivered again, in order.
 void broker_subscriber_give_back(struct broker_subscriber *subscriber,

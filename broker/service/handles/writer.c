@@ -197,11 +197,6 @@ enum broker_handle_status broker_writer_publish_entry(struct broker_writer *writ
     return broker_direct_writer_publish(writer->direct, entry, write);
 }
 
-void broker_writer_flush(struct broker_writer *writer, struct broker_handle_call *call) {
-    assert(writer->is_open && !writer->lifetime.is_closing);
-    client_producer_flush(writer->producer, broker_handle_call_wrap(call));
-}
-
 uint32_t broker_key_hash_java(struct rt_bytes key) {
     return client_hash_java(key);
 }

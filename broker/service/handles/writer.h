@@ -64,7 +64,7 @@ struct broker_writer_options {
     bool ends_at_quota;  // a backlog quota with producer_request_hold ends it [it waits]
     // A writer for one request. `topic` is an existing topic or partition of this broker. The
     // writer makes one attempt, never sends a message again, and publishes only with
-    // broker_writer_publish_entry(). It has no flush, and no limit of messages without a result.
+    // broker_writer_publish_entry(). It has no limit of messages without a result.
     // Of the other options only name, properties and timeout_ms apply, which is the time without
     // any result.
     bool is_direct;
@@ -74,8 +74,8 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
                                          const struct broker_handle_user *user,
                                          const struct broker_writer_options *options,
                                          struct broker_writer_owner *owner);
-// Messages without a result complete with BROKER_HANDLE_CLOSED, during this call; flush first to
-// avoid that. `closed` is posted when the writer is freed; it may be NULL unless that is direct.
+// Messages without a result complete with BROKER_HANDLE_CLOSED, during this call.
+// `closed` is posted when the writer is freed; it may be NULL unless that is direct.
 void broker_writer_close(struct broker_writer *writer, struct rt_task *closed);
 
 // Valid during the callback.
@@ -116,8 +116,6 @@ enum broker_handle_status broker_writer_publish_entry(struct broker_writer *writ
                                                       struct rt_slice entry,
                                                       struct broker_write *write,
                                                       broker_write_done_fn *done);
-// Sends open batches, and completes when all messages accepted before have their results.
-void broker_writer_flush(struct broker_writer *writer, struct broker_handle_call *call);
 
 // The partition that a writer with BROKER_KEY_HASH_JAVA chooses is this number modulo their count.
 uint32_t broker_key_hash_java(struct rt_bytes key);

@@ -24,10 +24,6 @@ const struct broker_acks *managed_cursor_acks(const struct managed_cursor *curso
     return &cursor->acks;
 }
 
-const char *managed_cursor_name(const struct managed_cursor *cursor) {
-    return cursor->name;
-}
-
 const struct proto_ml_property *managed_cursor_properties(const struct managed_cursor *cursor,
                                                           size_t *count) {
     *count = cursor->property_count;

@@ -52,7 +52,6 @@ const struct broker_acks *managed_cursor_acks(const struct managed_cursor *curso
 // If the state that was written last was almost too large to store, returns the highest ordinal
 // that it has acknowledgements of. Otherwise 0.
 uint64_t managed_cursor_full_until(const struct managed_cursor *cursor);
-const char *managed_cursor_name(const struct managed_cursor *cursor);
 // Properties of the subscription, and numbers that are stored with its position. Valid until the
 // next set.
 const struct proto_ml_property *managed_cursor_properties(const struct managed_cursor *cursor,

@@ -342,6 +342,5 @@ void replica_upkeep_role(struct meta_replica *replica);  // after each step that
 void replica_upkeep_outcome(struct meta_replica *replica, const struct meta_outcome *outcome);
 void replica_upkeep_applied(struct meta_replica *replica);
 void replica_touched_by(struct meta_replica *replica, const int64_t *sessions, size_t count);
-bool replica_upkeep_is_idle(const struct meta_replica *replica);
 
 #endif

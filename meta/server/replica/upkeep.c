@@ -262,10 +262,6 @@ void replica_upkeep_init(struct meta_replica *replica) {
     replica_space_init(replica);
 }
 
-bool replica_upkeep_is_idle(const struct meta_replica *replica) {
-    return !replica->reap;
-}
-
 void replica_upkeep_fini(struct meta_replica *replica) {
     if (!replica->expiry) return;
     rt_timer_cancel(&replica->session_tick);

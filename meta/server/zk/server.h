@@ -94,8 +94,6 @@ bool meta_server_is_read_only(const struct meta_server *server);
 void meta_server_stats_reset(struct meta_server *server);
 void meta_server_connection_stats_reset(struct meta_server *server);
 const struct meta_watches *meta_server_watches(const struct meta_server *server);
-unsigned meta_server_shed(struct meta_server *server,
-                          unsigned percent);  // returns the number closed
 
 // FOUR-LETTER WORDS (four_letter_words.c), also used by the AdminServer.
 // meta_word_answer() prints the reply for a client, which may say that the whitelist forbids the

@@ -71,24 +71,6 @@ const struct meta_watches *meta_server_watches(const struct meta_server *server)
     return server->watches;
 }
 
-// Selects the connections at random, each with the same probability.
-unsigned meta_server_shed(struct meta_server *server, unsigned percent) {
-    uint64_t left = server->stats.connections;
-    uint64_t wanted = percent >= 100 ? left : left * percent / 100;
-    unsigned shed = 0;
-    rt_list_each_safe (node, &server->conns) {
-        struct meta_conn *conn = rt_container_of(node, struct meta_conn, link);
-        if (wanted == 0) break;
-        bool goes = rt_random_below(rt_loop_random(server->loop), left) < wanted;
-        left--;
-        if (!goes) continue;
-        wanted--;
-        shed++;
-        meta_conn_close(conn, RT_OK);
-    }
-    return shed;
-}
-
 static struct meta_conn_facts facts_of(struct meta_conn *conn) {
     const uint64_t us_per_ms = 1000;
     uint64_t count = conn->latency_count ? conn->latency_count : 1;

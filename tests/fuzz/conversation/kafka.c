@@ -6,6 +6,7 @@
 #include "proto/kafka/records/batch.h"
 #include "tests/fuzz/conversation/speaker.h"
 #include "tests/lib/kafka_samples.h"
+#include "tests/lib/kafka_apis.h"
 
 enum { ITEMS_MAX = 4, RECORDS_MAX = 20, VERSIONS_MAX = 100 };
 
@@ -191,7 +192,7 @@ static void response_read(struct speaker *speaker, struct rt_bytes frame) {
     const int32_t id = (int32_t)rt_read_be32(&r);
     const struct proto_kafka_header header = {.api_version = (int16_t)(id % VERSIONS_MAX),
                                               .correlation_id = id};
-    const struct proto_kafka_api *api = proto_kafka_api_find((int16_t)(id / VERSIONS_MAX));
+    const struct proto_kafka_api *api = test_kafka_api_find((int16_t)(id / VERSIONS_MAX));
     void *response;
     assert(api);
     if (proto_kafka_response_decode(api, &header, rt_arena_copy(&speaker->arena, frame),

@@ -5,6 +5,7 @@
 #include "proto/kafka/apis.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/kafka_samples.h"
+#include "tests/lib/kafka_apis.h"
 
 static void check_body(const struct proto_kafka_table *table, int16_t version, bool is_flexible,
                        struct rt_bytes body, struct rt_arena *arena) {
@@ -24,7 +25,7 @@ static void check_frame(struct rt_bytes frame, struct rt_arena *arena) {
     struct proto_kafka_header header;
     void *request = NULL;
     if (proto_kafka_header_decode(frame, &header)) return;
-    const struct proto_kafka_api *api = proto_kafka_api_find(header.api_key);
+    const struct proto_kafka_api *api = test_kafka_api_find(header.api_key);
     if (!api || header.api_version < api->version_min || header.api_version > api->version_max)
         return;
     rt_err err = proto_kafka_request_decode(api, frame, arena, &request, NULL);
@@ -32,7 +33,7 @@ static void check_frame(struct rt_bytes frame, struct rt_arena *arena) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    const struct proto_kafka_api *api = size >= 2 ? proto_kafka_api_find(data[0]) : NULL;
+    const struct proto_kafka_api *api = size >= 2 ? test_kafka_api_find(data[0]) : NULL;
     if (!api) return 0;
     struct rt_arena arena = {0};
     struct rt_bytes rest = RT_BYTES(data + 2, size - 2);

@@ -6,9 +6,6 @@
 //   stream DIGEST ENSEMBLE WRITE ACK COUNT  like write, but prints "+ ID ACKNOWLEDGED" after every
 //                                           few entries: "ok"
 //   close                                   closes the ledger: "ok"
-//   numbered ID                             creates a ledger with this id and adds 64 entries in
-//                                           descending order: "ok"
-//   await ID ENTRY                          waits until this entry is confirmed: "ok"
 //   bench SIZE DEPTH COUNT                  adds COUNT entries to a new ledger (3, 3, 2), DEPTH in
 //                                           flight: microseconds for all, for the median add and
 //                                           for the 99th percentile
@@ -192,57 +189,6 @@ static void opened(struct ledger_open *open, rt_err err) {
     ledger_read(open->ledger, &talk.read, read_done);
 }
 
-// FOLLOWING
-
-static void awaited(struct ledger_op *op, rt_err err) {
-    if (!err && op->last_confirmed < talk.wanted) {
-        ledger_await_lac(talk.read_from, op, 1000, awaited);
-        return;
-    }
-    ledger_free(talk.read_from);
-    answer(err ? rt_err_name(err) : "ok");
-}
-
-static void followed(struct ledger_open *open, rt_err err) {
-    talk.read_from = open->ledger;
-    if (err) {
-        answer(rt_err_name(err));
-        return;
-    }
-    ledger_await_lac(open->ledger, &talk.op, 1000, awaited);
-}
-
-// ENTRY IDS CHOSEN BY THE CALLER
-
-static void numbered_created(struct ledger_open *open, rt_err err) {
-    char text[ENTRY_MAX];
-    talk.written = open->ledger;
-    talk.err = err;
-    talk.completed = 0;
-    talk.next = talk.wanted = WINDOW;
-    if (err) {
-        written();
-        return;
-    }
-    for (int64_t number = WINDOW - 1; number >= 0; number--) {
-        struct rt_bytes bytes = RT_BYTES(text, entry_make(number, text));
-        struct rt_slice payload = rt_slice_copy(rt_loop_slabs(talk.loop), NULL, bytes);
-        if (ledger_append_at(open->ledger, &talk.adds[number], number, payload, added)) abort();
-        rt_slice_drop(&payload);
-    }
-}
-
-static void numbered_create(int64_t id) {
-    const struct ledger_recipe recipe = {.shape = {3, 3, 2},
-                                         .digest = PROTO_DIGEST_CRC32,
-                                         .password = RT_BYTES_LITERAL("secret"),
-                                         .takes_numbers = true,
-                                         .has_id = true,
-                                         .id = id};
-    if (talk.written) ledger_free(talk.written);
-    ledger_create(talk.stack.client, &talk.open, &recipe, numbered_created);
-}
-
 // MEASURING
 
 static struct bench {
@@ -356,11 +302,6 @@ static void line_run(struct rt_task *task) {
         bench.since_ns = rt_loop_clock(talk.loop);
         ledger_open(talk.stack.client, &talk.open, number, RT_BYTES_LITERAL(""), LEDGER_RECOVER,
                     reopened);
-    } else if (sscanf(talk.line, "numbered %" SCNd64, &number) == 1) {
-        numbered_create(number);
-    } else if (sscanf(talk.line, "await %" SCNd64 " %" SCNd64, &number, &talk.wanted) == 2) {
-        ledger_open(talk.stack.client, &talk.open, number, RT_BYTES_LITERAL("secret"),
-                    LEDGER_FOLLOW, followed);
     } else if (!strncmp(talk.line, "close", 5)) {
         ledger_close(talk.written, &talk.op, closed);
     } else if (sscanf(talk.line, "recover %" SCNd64, &number) == 1) {

@@ -37,6 +37,7 @@
 #include "runtime/machine.h"
 #include "runtime/mem.h"
 #include "runtime/real/real.h"
+#include "broker/storage/log/cursor_internal.h"
 
 enum { LINE_MAX = 1 << 16, TEXT_MAX = 800, CURSORS_MAX = 100, PAIRS_MAX = 16, ENTRIES_MAX = 40 };
 
@@ -293,7 +294,7 @@ static void line_cursor(void) {
     const char *name = word();
     struct managed_cursor_options options;
     for (unsigned i = 0; i < talk.cursor_count; i++) {
-        if (strcmp(managed_cursor_name(talk.cursors[i]), name) != 0) continue;
+        if (strcmp(talk.cursors[i]->name, name) != 0) continue;
         talk.cursor = talk.cursors[i];
         return answer_err(RT_OK);
     }

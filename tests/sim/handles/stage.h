@@ -81,8 +81,6 @@ struct test_writer {
 };
 void test_writer_open(struct test_writer *writer);
 void test_writer_add(struct test_writer *writer, unsigned more);
-// Returns the number of results at the moment when the flush completes.
-unsigned test_writer_flush(struct test_writer *writer);
 void test_writer_close(struct test_writer *writer);  // returns before it has closed
 
 struct test_subscriber {
@@ -114,7 +112,6 @@ void test_subscriber_check_order(const struct test_subscriber *subscriber);
 
 enum test_action {
     TEST_ACK_STORED,
-    TEST_ACK_UP_TO_STORED,
     TEST_GIVE_BACK,
     TEST_GIVE_BACK_LATER,
     TEST_UNSUBSCRIBE

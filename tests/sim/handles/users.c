@@ -144,33 +144,6 @@ void test_writer_add(struct test_writer *writer, unsigned more) {
     stage_call(writer->place, writer_continue, writer);
 }
 
-struct flush {
-    struct broker_handle_call call;
-    struct test_writer *writer;
-    unsigned completed;
-    bool is_done;
-};
-
-static void on_flushed(struct broker_handle_call *call, const struct broker_handle_result *result) {
-    struct flush *flush = rt_container_of(call, struct flush, call);
-    cr_assert(!result->status);
-    flush->completed = flush->writer->completed;
-    flush->is_done = true;
-}
-
-static void flush_start(struct broker_service *service, void *argument) {
-    struct flush *flush = argument;
-    (void)service;
-    broker_writer_flush(flush->writer->handle, &flush->call);
-}
-
-unsigned test_writer_flush(struct test_writer *writer) {
-    struct flush flush = {.call.done = on_flushed, .writer = writer};
-    stage_call(writer->place, flush_start, &flush);
-    AWAIT(flush.is_done);
-    return flush.completed;
-}
-
 static void writer_close(struct broker_service *service, void *argument) {
     struct test_writer *self = argument;
     (void)service;
@@ -312,9 +285,6 @@ static void action_start(struct broker_service *service, void *argument) {
     (void)service;
     switch (action->kind) {
     case TEST_ACK_STORED: broker_subscriber_ack(handle, action->id, &action->call); break;
-    case TEST_ACK_UP_TO_STORED:
-        broker_subscriber_ack_up_to(handle, action->id, &action->call);
-        break;
     case TEST_UNSUBSCRIBE: broker_subscriber_unsubscribe(handle, &action->call); break;
     case TEST_GIVE_BACK_LATER: broker_subscriber_give_back_later(handle, action->id); break;
     case TEST_GIVE_BACK: broker_subscriber_give_back(handle, action->id); break;

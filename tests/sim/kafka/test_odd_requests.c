@@ -9,6 +9,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/kafka/client.h"
 #include "tests/sim/kafka/odd_values.h"
+#include "tests/lib/kafka_apis.h"
 
 enum { SEEDS = 12, REQUESTS = 600, HELD_MS = 30, HOLDERS = 4, LAST_REQUESTS = 12 };
 
@@ -40,14 +41,14 @@ static const struct proto_kafka_api_versions_response_api_key *offered_draw(void
         const struct proto_kafka_api_versions_response_api_key *offered =
             &odd.offer->api_keys[below(odd.offer->api_keys_count)];
         struct rt_random choice;
-        rt_random_split(&choice, odd.seed, proto_kafka_api_find(offered->api_key)->name);
+        rt_random_split(&choice, odd.seed, test_kafka_api_find(offered->api_key)->name);
         if (rt_random_below(&choice, 4) == 0 || below(6) == 0) return offered;
     }
 }
 
 static struct drawn request_draw(void) {
     const struct proto_kafka_api_versions_response_api_key *offered = offered_draw();
-    struct drawn drawn = {.api = proto_kafka_api_find(offered->api_key)};
+    struct drawn drawn = {.api = test_kafka_api_find(offered->api_key)};
     drawn.version = (int16_t)rt_random_between(&odd.random, (uint64_t)offered->min_version,
                                                (uint64_t)offered->max_version);
     drawn.request = odd_request(drawn.api, drawn.version);

@@ -9,6 +9,7 @@
 #include "proto/kafka/topics.h"
 #include "proto/kafka/transactions.h"
 #include "tests/sim/kafka/reading.h"
+#include "tests/lib/kafka_apis.h"
 
 #define T RT_BYTES_LITERAL("t")
 #define G RT_BYTES_LITERAL("g")
@@ -462,7 +463,7 @@ Test(sim_kafka_request_fields, each_has_a_row_and_each_option_takes_effect) {
         CALL(api_versions, 2, .client_software_name = {0});
     for (size_t i = 0; i < offer->api_keys_count; i++) {
         const struct proto_kafka_api_versions_response_api_key *key = &offer->api_keys[i];
-        const struct proto_kafka_api *api = proto_kafka_api_find(key->api_key);
+        const struct proto_kafka_api *api = test_kafka_api_find(key->api_key);
         for (int16_t version = key->min_version; version <= key->max_version; version++)
             fields_check(api->name, api->request, version);
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/machine/disk_world.h"
+#include "tests/lib/file_ops.h"
 
 enum { MILLION = 1000000, KIB = 1024 };
 
@@ -330,7 +331,7 @@ static void write_start(struct disk_world *world, struct ops *ops, bool sync) {
     ops->bytes = rt_alloc(ops->size);
     memset(ops->bytes, 'n', ops->size);
     ops->part = RT_BYTES(ops->bytes, ops->size);
-    rt_file_append(&ops->write, ops->file, &ops->part, 1, sync, on_write);
+    test_file_append(&ops->write, ops->file, &ops->part, 1, sync, on_write);
 }
 
 static void ops_piece(struct disk_world *world, void *argument) {
@@ -338,7 +339,7 @@ static void ops_piece(struct disk_world *world, void *argument) {
     write_start(world, ops, false);
     rt_file_sync(&ops->sync, ops->file, on_sync);
     rt_file_close(&ops->close, ops->file, on_close);
-    rt_file_read(&ops->read, ops->file, 0, ops->memory, sizeof(ops->memory), on_read);
+    test_file_read(&ops->read, ops->file, 0, ops->memory, sizeof(ops->memory), on_read);
     cr_assert_eq(ops->done_count, 0, "a completion ran before its call returned");
 }
 
@@ -388,7 +389,7 @@ static void read_and_close_piece(struct disk_world *world, void *argument) {
     struct ops *ops = argument;
     disk_put(world, name, "content");
     ops->file = disk_file_open(world, name);
-    rt_file_read(&ops->read, ops->file, 0, ops->memory, sizeof(ops->memory), on_read);
+    test_file_read(&ops->read, ops->file, 0, ops->memory, sizeof(ops->memory), on_read);
     rt_file_close(&ops->close, ops->file, on_close);
 }
 

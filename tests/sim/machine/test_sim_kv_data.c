@@ -6,6 +6,7 @@
 
 #include "runtime/kv.h"
 #include "tests/sim/machine/disk_world.h"
+#include "tests/lib/conformance_kv.h"
 
 enum { KEYS = 40, MILLION = 1000000 };
 
@@ -136,7 +137,7 @@ static void iter_check(struct scene *scene, struct rt_kv_iter *iter, const struc
     }
     rt_kv_iter_first(iter);
     expect_at(iter, model, next_in(model, 0, 1));
-    rt_kv_iter_last(iter);
+    kv_iter_seek_end(iter);
     expect_at(iter, model, next_in(model, KEYS - 1, -1));
 }
 

@@ -130,7 +130,7 @@ static void round_fire(struct rt_timer *timer) {
     struct slots *self = rt_container_of(timer, struct slots, timer);
     uint64_t done = rounds_of(self);
     struct round *round = &self->rounds[done % PENDING_ROUNDS];
-    bool rests = done >= shard_model.wanted_rounds || mqtt_waiter_is_waiting(&round->waiter);
+    bool rests = done >= shard_model.wanted_rounds || round->waiter.done;
     rt_timer_after(timer, (rests ? 50 : 2) * RT_NS_PER_MS);
     if (rests) return;
     for (uint64_t change = done * CHANGES; change < (done + 1) * CHANGES; change++) {

@@ -4,6 +4,7 @@
 
 #include "runtime/metrics/metrics.h"
 #include "tests/sim/service/stage.h"
+#include "tests/lib/metrics_text.h"
 
 Test(service_listener, the_steps_of_a_row_run_in_order) {
     stage_open(&(struct stage_options){.seed = 1});
@@ -28,7 +29,7 @@ static const char *wanted_line;
 
 static void line_expect(struct broker_service *service) {
     struct rt_buf text = {0};
-    rt_metrics_render(rt_loop_machine(service->loop)->metrics, &text);
+    test_metrics_render(rt_loop_machine(service->loop)->metrics, &text);
     cr_expect(memmem(text.data, text.size, wanted_line, strlen(wanted_line)), "%s", wanted_line);
     rt_buf_fini(&text);
 }

@@ -8,6 +8,7 @@
 #include "broker/topic/topic.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/service/stage.h"
+#include "tests/sim/service/resolve_batch.h"
 
 #define PARTITIONED "/admin/partitioned-topics/public/default/persistent/"
 #define LOGS "/managed-ledgers/public/default/persistent/"
@@ -17,7 +18,7 @@ enum { NAMES_MAX = 3000, OWNERS_MAX = 400, URL_SIZE = 32 };
 
 // The inputs of a query, and copies of its results. `owners` are those of the first name.
 static struct {
-    struct broker_resolve query;
+    struct test_resolve query;
     const char *role;  // NULL: no permission is checked
     struct rt_bytes names[NAMES_MAX];
     rt_err errs[NAMES_MAX];
@@ -31,7 +32,7 @@ static struct {
     bool is_done;
 } asked;
 
-static void on_resolved(struct broker_resolve *query, const struct broker_resolved *topics) {
+static void on_resolved(struct test_resolve *query, const struct test_resolved *topics) {
     cr_assert_not(asked.is_done);
     asked.is_done = true;
     for (size_t i = 0; i < query->count; i++) {
@@ -40,7 +41,7 @@ static void on_resolved(struct broker_resolve *query, const struct broker_resolv
         cr_expect_eq(topics[i].why != NULL, topics[i].err != RT_OK);
     }
     for (uint32_t i = 0; query->count && topics->owners && (!i || i < topics->partitions); i++) {
-        const struct broker_resolved_owner *owner = &topics->owners[i];
+        const struct test_resolved_owner *owner = &topics->owners[i];
         struct kept_owner *kept = &asked.owners[i];
         *kept = (struct kept_owner){.err = owner->err,
                                     .kind = owner->location.kind,
@@ -59,7 +60,7 @@ static void query_begin(struct broker_service *service) {
     asked.query.names = asked.names;
     asked.query.done = on_resolved;
     asked.is_done = false;
-    broker_resolve(service, &asked.query);
+    test_resolve(service, &asked.query);
     broker_principal_fini(&principal);
     asked.query.principal = NULL;
     cr_assert_not(asked.is_done);
@@ -132,7 +133,7 @@ Test(service_resolve, each_of_many_names_has_its_own_answer) {
     stage_record_set(PARTITIONED "four", PARTITIONS(4));
     stage_record_set(PARTITIONED "huge", PARTITIONS(2000000));
     asked.role = "app";
-    asked.query = (struct broker_resolve){.count = NAMES_MAX, .finds_owners = true};
+    asked.query = (struct test_resolve){.count = NAMES_MAX, .finds_owners = true};
     for (size_t i = 0; i < NAMES_MAX; i++) asked.names[i] = rt_bytes_of(cases[i % CASES].name);
     query_run(0);
     for (size_t i = 0; i < NAMES_MAX; i++) {
@@ -148,7 +149,7 @@ Test(service_resolve, each_of_many_names_has_its_own_answer) {
 }
 
 static void many_names_set(void) {
-    asked.query = (struct broker_resolve){.count = NAMES_MAX, .finds_owners = true};
+    asked.query = (struct test_resolve){.count = NAMES_MAX, .finds_owners = true};
     for (size_t i = 0; i < NAMES_MAX; i++) asked.names[i] = RT_BYTES_LITERAL("t");
 }
 
@@ -178,7 +179,7 @@ Test(service_resolve, a_slow_query_ends_at_its_limit_and_creates_nothing_later) 
 
 static void query_abandon(struct broker_service *service) {
     (void)service;
-    broker_resolve_abandon(&asked.query);
+    test_resolve_abandon(&asked.query);
     asked.is_done = true;  // so that a later answer fails the test
 }
 
@@ -285,7 +286,7 @@ static void fresh_topic_set(uint64_t seed) {
     stage_open(&(struct stage_options){.seed = seed});
     stage_record_set(PARTITIONED "t", PARTITIONS(400));
     asked.names[0] = RT_BYTES_LITERAL("t");
-    asked.query = (struct broker_resolve){.count = 1, .finds_owners = true, .listener = "probe"};
+    asked.query = (struct test_resolve){.count = 1, .finds_owners = true, .listener = "probe"};
 }
 
 // Both brokers ask in turn, so one of them is not the leader.

@@ -39,7 +39,7 @@ static bool has_come(enum moment moment) {
 static void shard_restart(void *argument) {
     (void)argument;
     if (shard_model.log && rt_loop_is_current(shard_model.log->shard.loop))
-        mqtt_shard_restart(&shard_model.log->shard, "The test wants a replay");
+        broker_own_log_fail(shard_model.log->machine, "The test wants a replay");
 }
 
 static void moment_await(enum moment moment) {

@@ -35,7 +35,8 @@ static void half_fill(struct half *half, int byte) {
 
 static struct rt_slice slice_of(struct half *half, int64_t entry) {
     const struct bookie_cached_ledger *ledger = bookie_cache_ledger(&half->cache, 1);
-    return bookie_cache_slice(&half->cache, bookie_cache_find(ledger, entry));
+    const struct bookie_cached_entry *found = bookie_cache_find(ledger, entry);
+    return rt_slice_of_slab(half->cache.segments[found->segment], found->offset, found->size);
 }
 
 Test(write_cache, memory_segments_are_reused_after_a_flush) {

@@ -1,6 +1,7 @@
 #include "tests/unit/broker_forms/samples.h"
 
 #include "runtime/compression/framing.h"
+#include "tests/lib/pulsar_formats.h"
 
 struct broker_form_scratch scratch;
 struct rt_arena arena;
@@ -61,7 +62,7 @@ struct proto_pulsar_entry kafka_entry_of(struct proto_kafka_batch batch) {
         .producer_name = TEXT("p"), .publish_ms = 99, .txn = &(struct broker_txn_id){1, 2}};
     struct rt_buf out = {0};
     struct rt_writer w = rt_writer_into(&out);
-    proto_pulsar_broker_metadata_encode(
+    test_broker_metadata_encode(
         &(struct proto_pulsar_broker_metadata){.index = 5, .has_index = true}, &w);
     broker_batch_entry_head(&batch, &envelope, &out);
     rt_buf_append(&out, batch.records);

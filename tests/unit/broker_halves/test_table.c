@@ -35,8 +35,13 @@ static enum half_judgement request(struct owner *owner, uint64_t id, enum half_r
     return judgement;
 }
 
+static enum half_state state_in(const struct half_table *table, struct half_key key) {
+    const struct half_item *item = half_items_find(&table->items, key);
+    return item ? (enum half_state)item->state : HALF_UNKNOWN;
+}
+
 static enum half_state state_of(const struct owner *owner, uint64_t id) {
-    return half_table_state(&owner->table, key_of(id));
+    return state_in(&owner->table, key_of(id));
 }
 
 static void move_first(struct owner *owner) {
@@ -108,7 +113,7 @@ static void replay_check(const struct owner *owner, unsigned step) {
     for (uint64_t id = 0; id < IDS; id++) {
         const struct half_item *live = half_items_find(&owner->table.items, key_of(id));
         const struct half_item *found = half_items_find(&table.items, key_of(id));
-        enum half_state was = state_of(owner, id), is = half_table_state(&table, key_of(id));
+        enum half_state was = state_of(owner, id), is = state_in(&table, key_of(id));
         // An old cursor repeats a move or remembers an outcome for longer, and nothing else.
         if (step < owner->step && was == HALF_COMMITTED && is == HALF_MOVING) continue;
         if (step < owner->step && was == HALF_UNKNOWN && is > HALF_PARKED) continue;

@@ -3,6 +3,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/offsets/segments.h"
+#include "tests/lib/pulsar_formats.h"
 
 static const struct broker_ledger_span first = {7, 10, 5}, second = {9, 15, 3};
 static const char first_text[] = "0,3,100,109,50,1;3,5,109,120,-1,0;";
@@ -100,7 +101,7 @@ Test(broker_offset_stamp, stands_behind_pulsars_index_and_leaves_the_entry_intac
     struct proto_pulsar_entry parts;
     struct rt_buf plain = {0}, stamped = {0};
     struct rt_writer w = rt_writer_into(&plain);
-    proto_pulsar_broker_metadata_encode(&index, &w);
+    test_broker_metadata_encode(&index, &w);
     proto_pulsar_entry_encode(&metadata, RT_BYTES_LITERAL(""), &w);
     cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&plain), &parts));
     cr_expect(!broker_offset_stamp_read(&parts, &stamp));

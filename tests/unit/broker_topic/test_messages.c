@@ -6,6 +6,7 @@
 #include "broker/topic/property_inline.h"
 #include "runtime/codec.h"
 #include "tests/lib/batches.h"
+#include "tests/lib/pulsar_formats.h"
 
 #define TEXT(text) RT_BYTES_LITERAL(text)
 
@@ -78,7 +79,7 @@ Test(broker_entry_messages, an_edit_replaces_properties_and_keeps_the_rest) {
                                                        .has_deliver_at_time = true},
                         0, TEXT("value"));
     struct rt_writer w = rt_writer_into(&entry);
-    proto_pulsar_broker_metadata_encode(
+    test_broker_metadata_encode(
         &(struct proto_pulsar_broker_metadata){.broker_timestamp = 5, .has_broker_timestamp = true},
         &w);
     rt_buf_append(&entry, rt_buf_bytes(&sent));

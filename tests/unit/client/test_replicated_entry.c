@@ -7,6 +7,7 @@
 #include "client/replicated_entry.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "proto/pulsar/pulsar.h"
+#include "tests/lib/pulsar_formats.h"
 
 #define STORED "0e0170a2f62c0000000f0a02703110041880d095ffbc3148026869"
 #define SENT                                                               \
@@ -65,7 +66,7 @@ static struct rt_buf entry_of(const struct proto_pulsar_metadata *metadata, bool
     const struct proto_pulsar_broker_metadata broker = {.index = 5, .has_index = true};
     struct rt_buf entry = {0};
     struct rt_writer w = rt_writer_into(&entry);
-    if (has_broker_part) proto_pulsar_broker_metadata_encode(&broker, &w);
+    if (has_broker_part) test_broker_metadata_encode(&broker, &w);
     proto_pulsar_entry_encode(metadata, RT_BYTES_LITERAL("payload"), &w);
     rt_write_bytes(&w, RT_BYTES_LITERAL("payload"));
     return entry;

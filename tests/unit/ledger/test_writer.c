@@ -164,21 +164,6 @@ Test(ledger_writer, a_delayed_ensemble_change_waits_until_an_add_cannot_complete
     rt_free(stage);
 }
 
-Test(ledger_writer, with_deferred_sync_only_a_force_advances_the_lac) {
-    struct ledger_writer_options options = triple;
-    options.defers_sync = true;
-    struct stage *stage = stage_new(&options);
-    for (int i = 0; i < 2; i++) cr_assert(!add(stage, 10));
-    answer(stage, 0, 0, RT_OK);
-    answer(stage, 0, 1, RT_OK);
-    cr_assert(stage->done_count == 1 && stage->writer.confirmed.last_entry == -1);
-    ledger_writer_forced(&stage->writer, stage->writer.acked);
-    cr_assert_eq(stage->writer.confirmed.last_entry, 0);
-    answer(stage, 1, 0, RT_EIO);
-    cr_assert_eq(stage->done[1], RT_EUNREACHABLE, "with deferred sync the ensemble never changes");
-    rt_free(stage);
-}
-
 Test(ledger_writer, the_writer_fails_when_an_add_has_no_ack_quorum_for_too_long) {
     struct ledger_writer_options options = triple;
     options.quorum_timeout_ms = 100;
@@ -189,61 +174,5 @@ Test(ledger_writer, the_writer_fails_when_an_add_has_no_ack_quorum_for_too_long)
     ledger_writer_tick(&stage->writer, 100);
     actions_run(stage);
     cr_assert_eq(stage->done[0], RT_ETIMEDOUT);
-    rt_free(stage);
-}
-
-// ENTRIES NUMBERED BY THE CALLER
-
-static rt_err add_at(struct stage *stage, int64_t entry, size_t size) {
-    rt_err err = ledger_writer_add_at(&stage->writer, &stage->writes[entry], entry, size, 0);
-    actions_run(stage);
-    return err;
-}
-
-static struct stage *numbered_new(void) {
-    struct ledger_writer_options options = triple;
-    options.takes_numbers = true;
-    return stage_new(&options);
-}
-
-static void store(struct stage *stage, int64_t entry) {
-    answer(stage, entry, 0, RT_OK);
-    answer(stage, entry, 1, RT_OK);
-}
-
-Test(ledger_writer, adds_with_entry_ids_of_the_caller_complete_in_order_of_ids) {
-    struct stage *stage = numbered_new();
-    cr_assert(!add_at(stage, 2, 30));
-    cr_assert(!add_at(stage, 0, 10));
-    store(stage, 2);
-    store(stage, 0);
-    cr_assert_eq(stage->done_count, 1);
-    cr_assert(ledger_writer_has_gap(&stage->writer));
-    cr_assert(!add_at(stage, 1, 20));
-    cr_assert(!ledger_writer_has_gap(&stage->writer));
-    store(stage, 1);
-    cr_assert_eq(stage->done_count, 3);
-    cr_assert_eq(stage->writer.confirmed.last_entry, 2);
-    cr_assert_eq(stage->writer.confirmed.length, 60);
-    rt_free(stage);
-}
-
-Test(ledger_writer, an_entry_id_is_accepted_only_once) {
-    struct stage *stage = numbered_new();
-    cr_assert(!add_at(stage, 0, 10));
-    cr_assert(!add_at(stage, 5, 10));
-    cr_assert_eq(ledger_writer_add_at(&stage->writer, &stage->writes[9], 5, 10, 0), RT_EEXIST);
-    store(stage, 0);
-    cr_assert_eq(ledger_writer_add_at(&stage->writer, &stage->writes[9], 0, 10, 0), RT_EEXIST);
-    cr_assert_eq(ledger_writer_add_at(&stage->writer, &stage->writes[9], -1, 10, 0), RT_EINVAL);
-    rt_free(stage);
-}
-
-Test(ledger_writer, an_add_that_closes_a_gap_is_accepted_over_the_limit) {
-    struct stage *stage = numbered_new();
-    cr_assert(!add_at(stage, 2, 60));
-    cr_assert(!add_at(stage, 3, 40));
-    cr_assert_eq(add_at(stage, 1, 10), RT_EBUSY);
-    cr_assert(!add_at(stage, 0, 10));
     rt_free(stage);
 }

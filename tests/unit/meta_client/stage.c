@@ -8,6 +8,7 @@
 
 #include "runtime/backend.h"
 #include "runtime/metrics/metrics.h"
+#include "meta/client/client_internal.h"
 
 static const char *const state_names[] = {"CONNECTING", "CONNECTED",   "DISCONNECTED",
                                           "EXPIRED",    "AUTH_FAILED", "CLOSED"};
@@ -167,7 +168,7 @@ void stage_close(struct stage *stage) {
 }
 
 static void abandon_act(struct stage *stage) {
-    meta_client_abandon(stage->client, &stage->closed);
+    stage_client_abandon(stage->client, &stage->closed);
 }
 
 void stage_abandon(struct stage *stage) {
@@ -295,4 +296,9 @@ void stage_expect_servers(struct stage *stage, const char *format, ...) {
     va_start(arguments, format);
     expect(&stage->server_log, format, arguments);
     va_end(arguments);
+}
+
+void stage_client_abandon(struct meta_client *client, struct rt_task *closed) {
+    client->phase = META_CLIENT_OVER;
+    meta_client_close(client, closed);
 }

@@ -152,4 +152,7 @@ void fake_conn_hang_up(struct fake_conn *conn);
 void fake_post(struct fake *fake, struct rt_task *task);
 struct fake *fake_of(struct fake_conn *conn);
 
+// Closes the client without a word to its server, so that the session lives until it expires.
+void stage_client_abandon(struct meta_client *client, struct rt_task *closed);
+
 #endif

@@ -5,6 +5,7 @@
 #include "meta/client/client_internal.h"
 #include "meta/client/records.h"
 #include "tests/unit/meta_client/stage.h"
+#include "tests/lib/metrics_text.h"
 
 struct seen {
     bool is_reachable;
@@ -29,7 +30,7 @@ static void expect(struct stage *stage, bool is_reachable, uint64_t for_ms_min,
 
 static void metric_is(struct stage *stage, const char *line) {
     struct rt_buf text = {0};
-    rt_metrics_render(rt_loop_machine(stage->loop)->metrics, &text);
+    test_metrics_render(rt_loop_machine(stage->loop)->metrics, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     cr_assert_not_null(strstr((const char *)text.data, line), "%s in %s", line,
                        (const char *)text.data);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tests/unit/meta_client/stage.h"
+#include "meta/client/client_internal.h"
 
 static const char password[] = "0123456789abcde";
 
@@ -19,7 +20,7 @@ Test(meta_client_session, session_begins_with_a_handshake) {
     stage_expect_client(&stage, "CONNECTED");
     stage_expect_servers(&stage, "1:connect session=0 zxid=0;");
     cr_assert_eq(meta_client_session_id(stage.client), STAGE_SESSION);
-    cr_assert_arr_eq(meta_client_password(stage.client), password, sizeof(password));
+    cr_assert_arr_eq(stage.client->password, password, sizeof(password));
     cr_assert_str_eq(meta_client_server(stage.client), "s1:2181");
     cr_assert_eq(meta_client_owner(stage.client), &stage.owner);
     stage_close(&stage);

@@ -430,7 +430,7 @@ static void second_get_act(struct stage *stage) {
 }
 
 static void second_close_act(struct stage *stage) {
-    meta_client_abandon(second, &stage->second_closed);
+    stage_client_abandon(second, &stage->second_closed);
 }
 
 Test(meta_client_watches, cancelling_a_watch_of_one_client_leaves_the_other_clients_watch) {

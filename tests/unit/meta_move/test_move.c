@@ -11,6 +11,7 @@
 #include "meta/server/move/zk_snapshot.h"
 #include "runtime/mem.h"
 #include "tests/unit/meta_replica/stage.h"
+#include "tests/lib/zookeeper_formats.h"
 
 enum { SESSION = 0x77, TIMEOUT_MS = 4000, LAST_ZXID = 12 };
 
@@ -48,8 +49,8 @@ static void record_append(struct rt_buf *log, unsigned zxid) {
                                      .count = 1};
     struct rt_buf body = {0};
     struct rt_writer into_body = rt_writer_into(&body), into_log = rt_writer_into(log);
-    proto_zk_txn_encode(&txn, &into_body);
-    proto_zk_record_encode(rt_buf_bytes(&body), &into_log);
+    test_zk_txn_encode(&txn, &into_body);
+    test_zk_record_encode(rt_buf_bytes(&body), &into_log);
     rt_buf_fini(&body);
 }
 
@@ -66,7 +67,7 @@ static void files_write(struct stage_node *node, void *argument) {
         proto_zk_snapshot_encode(&snapshot, &items[i], &content);
     file_put(node, "snapshot.0", &content);
     struct rt_writer w = rt_writer_into(&content);
-    proto_zk_log_header_encode(&w);
+    test_zk_log_header_encode(&w);
     for (unsigned zxid = 1; zxid <= job->transactions; zxid++) record_append(&content, zxid);
     file_put(node, "log.1", &content);
 }

@@ -187,8 +187,7 @@ Test(meta_replica_sessions, leader_closes_while_it_looks_for_expired_nodes) {
         uint64_t leader = stage_leader(&stage);
         // The search ends before, during or after the closing of the connections.
         rt_sim_cpu(stage_node(&stage, leader)->sim_node, 0, 2 * RT_NS_PER_US, 0, 6 * RT_NS_PER_US);
-        while (replica_upkeep_is_idle(stage_node(&stage, leader)->replica))
-            cr_assert(rt_sim_step(stage.sim));
+        while (!stage_node(&stage, leader)->replica->reap) cr_assert(rt_sim_step(stage.sim));
         stage_shut(&stage, leader);
         cr_assert_neq(stage_leader_but(&stage, leader), leader);
         stage_close(&stage);

@@ -156,17 +156,3 @@ Test(meta_zk_limits, server_stops_reading_from_a_client_that_reads_no_replies) {
     cr_assert_eq(stage.clients[0].replies, READS + 1);
     stage_close(&stage);
 }
-
-static void shed_half(struct stage *stage) {
-    cr_assert_eq(meta_server_shed(stage->server, 50), 2);
-}
-
-Test(meta_zk_limits, shedding_closes_the_requested_share_of_connections) {
-    struct stage stage;
-    stage_init(&stage);
-    stage_open(&stage);
-    for (unsigned i = 0; i < 4; i++) stage_enter(&stage, i);
-    stage_act(&stage, shed_half);
-    cr_assert_eq(meta_server_stats(stage.server).connections, 2);
-    stage_close(&stage);
-}

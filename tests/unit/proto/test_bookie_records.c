@@ -176,7 +176,10 @@ Test(proto_cookie, cookies_are_encoded_and_decoded_as_in_bookkeeper) {
     proto_cookie_encode(&cookie_sample, &buf);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&buf), RT_BYTES_LITERAL(COOKIE_TEXT)));
     cr_assert_eq(proto_cookie_decode(rt_buf_bytes(&buf), &arena, &cookie, NULL), RT_OK);
-    cr_expect(proto_cookie_equal(&cookie, &cookie_sample));
+    struct rt_buf again = {0};
+    proto_cookie_encode(&cookie, &again);
+    cr_expect(rt_bytes_equal(rt_buf_bytes(&again), RT_BYTES_LITERAL(COOKIE_TEXT)));
+    rt_buf_fini(&again);
     rt_buf_fini(&buf);
     rt_arena_fini(&arena);
 }
@@ -202,23 +205,6 @@ Test(proto_cookie, cookies_are_accepted_in_layouts_4_and_5_only) {
         cr_expect_eq(err, cases[i].reason ? RT_EPROTO : RT_OK, "%s: %s", cases[i].text, why.text);
         if (cases[i].reason) cr_expect(strstr(why.text, cases[i].reason), "%s", why.text);
         rt_arena_fini(&arena);
-    }
-}
-
-Test(proto_cookie, a_difference_in_any_field_makes_cookies_unequal) {
-    struct proto_cookie changed[] = {cookie_sample, cookie_sample, cookie_sample, cookie_sample,
-                                     cookie_sample, cookie_sample, cookie_sample};
-    changed[0].bookie = rt_bytes_of("h:2");
-    changed[1].journal_dirs = rt_bytes_of("/k");
-    changed[2].ledger_dirs = rt_bytes_of("1\t/bk/d");
-    changed[3].instance = rt_bytes_of("j");
-    changed[4].index_dirs = rt_bytes_of("1\t/y");
-    changed[5].has_instance = false;
-    changed[6].has_index_dirs = false;
-    cr_expect(proto_cookie_equal(&cookie_sample, &cookie_sample));
-    for (size_t i = 0; i < sizeof(changed) / sizeof(changed[0]); i++) {
-        cr_expect_not(proto_cookie_equal(&cookie_sample, &changed[i]), "%zu", i);
-        cr_expect_not(proto_cookie_equal(&changed[i], &cookie_sample), "%zu", i);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "runtime/mem.h"
 #include "tests/lib/kafka_samples.h"
 #include "tests/unit/proto/hex.h"
+#include "tests/lib/kafka_apis.h"
 
 enum { LENGTH_SIZE = 4, SAMPLES = 6 };
 
@@ -68,13 +69,13 @@ static void sample_check(const struct proto_kafka_api *api, int version, enum si
 
 Test(kafka_codec, every_message_returns_whole_and_is_refused_when_cut_short) {
     for (const struct proto_kafka_api *const *api = proto_kafka_apis; *api; api++) {
-        cr_assert_eq(proto_kafka_api_find((*api)->key), *api);
+        cr_assert_eq(test_kafka_api_find((*api)->key), *api);
         for (int version = (*api)->version_min; version <= (*api)->version_max; version++) {
             for (int seed = 0; seed < SAMPLES; seed++)
                 sample_check(*api, version, seed % 2 ? RESPONSE : REQUEST, seed);
         }
     }
-    cr_assert_null(proto_kafka_api_find(-1));
+    cr_assert_null(test_kafka_api_find(-1));
 }
 
 Test(kafka_codec, a_request_has_its_classic_and_its_flexible_bytes) {

@@ -7,6 +7,7 @@
 #include "runtime/random.h"
 #include "tests/unit/proto/hex.h"
 #include "tests/unit/proto/pulsar_samples.h"
+#include "tests/lib/pulsar_formats.h"
 
 enum { FRAME_HEAD = 8 };
 
@@ -230,7 +231,7 @@ static struct rt_buf entry_of(bool with_broker, const char *payload) {
     struct rt_buf out = {0};
     struct rt_writer w = rt_writer_into(&out);
     struct proto_pulsar_broker_metadata broker = {.index = 9, .has_index = true};
-    if (with_broker) proto_pulsar_broker_metadata_encode(&broker, &w);
+    if (with_broker) test_broker_metadata_encode(&broker, &w);
     proto_pulsar_entry_encode(&sample, rt_bytes_of(payload), &w);
     rt_buf_append(&out, rt_bytes_of(payload));
     return out;

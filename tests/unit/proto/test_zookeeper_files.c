@@ -8,6 +8,8 @@
 #include "proto/zookeeper/zookeeper_txn.h"
 #include "runtime/mem.h"
 #include "tests/unit/proto/hex.h"
+#include "tests/lib/pulsar_formats.h"
+#include "tests/lib/zookeeper_formats.h"
 
 #define SESSION INT64_C(0x1000023a4ff0000)
 
@@ -98,8 +100,8 @@ Test(zookeeper_files, transactions_are_encoded_as_zookeeper_does) {
         struct rt_buf body = {0}, record = {0};
         struct rt_writer into_body = rt_writer_into(&body), into_record = rt_writer_into(&record);
         const struct proto_zk_txn txn = golden_txn(i, &arena);
-        proto_zk_txn_encode(&txn, &into_body);
-        proto_zk_record_encode(rt_buf_bytes(&body), &into_record);
+        test_zk_txn_encode(&txn, &into_body);
+        test_zk_record_encode(rt_buf_bytes(&body), &into_record);
         cr_assert(bytes_are_hex(rt_buf_bytes(&record), records[i]), "record %u", i);
         rt_buf_fini(&body);
         rt_buf_fini(&record);
@@ -249,7 +251,7 @@ Test(zookeeper_files, record_of_a_standalone_is_decoded_and_encoded_and_needs_it
     cr_assert_eq(proto_standalone_record_decode(rt_buf_bytes(&value), &record), RT_OK);
     cr_assert(record.version == 3 && record.created_ms == 5 && record.modified_ms == 6);
     cr_assert(record.is_ephemeral && is_text(record.data, "hi"));
-    proto_standalone_record_encode(&record, &w);
+    test_standalone_record_encode(&record, &w);
     cr_assert(bytes_are_hex(rt_buf_bytes(&again), hex));
     rt_buf_fini(&value);
     rt_buf_fini(&again);

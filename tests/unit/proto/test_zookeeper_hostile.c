@@ -2,6 +2,7 @@
 
 #include "runtime/mem.h"
 #include "tests/unit/proto/zookeeper_samples.h"
+#include "tests/lib/zookeeper_formats.h"
 
 static rt_err decode_request(struct rt_bytes payload) {
     struct rt_arena arena = {0};
@@ -17,7 +18,7 @@ static rt_err decode_reply(struct rt_bytes payload, int32_t opcode) {
     struct rt_arena arena = {0};
     struct proto_zk_reply reply;
     struct rt_bytes copy = exact_copy(payload);
-    rt_err err = proto_zk_reply_decode(copy, opcode, &arena, &reply);
+    rt_err err = test_zk_reply_decode(copy, opcode, &arena, &reply);
     rt_free((void *)(uintptr_t)copy.data);
     rt_arena_fini(&arena);
     return err;

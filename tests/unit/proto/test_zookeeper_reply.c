@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "tests/unit/proto/zookeeper_samples.h"
+#include "tests/lib/zookeeper_formats.h"
 
 Test(proto_zookeeper_reply, replies_are_encoded_to_their_golden_bytes) {
     for (size_t i = 0; i < reply_sample_count; i++) {
@@ -19,7 +20,7 @@ Test(proto_zookeeper_reply, replies_round_trip) {
         struct rt_arena arena = {0};
         struct proto_zk_reply reply;
         int32_t opcode = reply_samples[i].opcode;
-        rt_err err = proto_zk_reply_decode(rt_buf_bytes(&bytes), opcode, &arena, &reply);
+        rt_err err = test_zk_reply_decode(rt_buf_bytes(&bytes), opcode, &arena, &reply);
         cr_assert_eq(err, RT_OK, "sample %zu: %s", i, rt_err_name(err));
         struct rt_buf again = reply_bytes(&reply, opcode);
         cr_assert(rt_bytes_equal(rt_buf_bytes(&again), rt_buf_bytes(&bytes)), "sample %zu", i);
@@ -44,7 +45,7 @@ Test(proto_zookeeper_reply, the_body_of_an_error_reply_is_ignored) {
     struct rt_buf bytes = hex_bytes("00000007 0000000000000005 ffffff9b ffffff");
     struct rt_arena arena = {0};
     struct proto_zk_reply reply;
-    rt_err err = proto_zk_reply_decode(rt_buf_bytes(&bytes), PROTO_ZK_OP_GET_DATA, &arena, &reply);
+    rt_err err = test_zk_reply_decode(rt_buf_bytes(&bytes), PROTO_ZK_OP_GET_DATA, &arena, &reply);
     cr_assert_eq(err, RT_OK);
     cr_assert_eq(reply.header.err, PROTO_ZK_ERR_NONODE);
     rt_arena_fini(&arena);

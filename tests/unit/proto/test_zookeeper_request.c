@@ -1,6 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "tests/unit/proto/zookeeper_samples.h"
+#include "tests/lib/zookeeper_formats.h"
 
 Test(proto_zookeeper_request, requests_are_encoded_to_their_golden_bytes) {
     for (size_t i = 0; i < request_sample_count; i++) {
@@ -173,9 +174,9 @@ Test(proto_zookeeper_request, a_page_of_a_child_list_reply_tells_whether_more_ch
         reply.body.has_more = has_more;
         struct rt_buf bytes = reply_bytes(&reply, PROTO_ZK_OP_GET_CHILDREN2);
         cr_assert_eq(bytes.size, 16 + 4 + 5 + PROTO_ZK_STAT_SIZE + 5);
-        cr_assert_eq(proto_zk_reply_decode(rt_buf_bytes(&bytes), PROTO_ZK_OP_GET_CHILDREN2, &arena,
-                                           &decoded),
-                     RT_OK);
+        cr_assert_eq(
+            test_zk_reply_decode(rt_buf_bytes(&bytes), PROTO_ZK_OP_GET_CHILDREN2, &arena, &decoded),
+            RT_OK);
         cr_assert(decoded.body.is_page);
         cr_assert_eq(decoded.body.has_more, has_more);
         rt_arena_fini(&arena);

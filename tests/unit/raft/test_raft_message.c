@@ -85,7 +85,9 @@ Test(proto_raft, head_and_payloads_together_equal_the_whole_frame) {
         struct proto_raft_message message = addressed(i);
         struct rt_writer w = rt_writer_into(&pieces);
         proto_raft_encode_head(&message, &w);
-        cr_assert_eq(whole.size, w.written + proto_raft_payload_size(&message));
+        size_t size = w.written + message.chunk.size;
+        for (size_t k = 0; k < message.entry_count; k++) size += message.entries[k].data.size;
+        cr_assert_eq(whole.size, size);
         cr_assert_eq(memcmp(whole.data, pieces.data, pieces.size), 0);
         rt_buf_fini(&whole);
         rt_buf_fini(&pieces);

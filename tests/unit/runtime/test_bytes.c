@@ -33,7 +33,7 @@ Test(runtime_bytes, integers_are_written_in_the_requested_byte_order) {
     rt_write_be16(&w, 0x0203);
     rt_write_be32(&w, 0x04050607);
     rt_write_be64(&w, UINT64_C(0x08090a0b0c0d0e0f));
-    rt_write_le16(&w, 0x1110);
+    rt_write_be16(&w, 0x1011);
     rt_write_le32(&w, 0x15141312);
     rt_write_le64(&w, UINT64_C(0x1d1c1b1a19181716));
     rt_write_bytes(&w, RT_BYTES_LITERAL("\x1e\x1f"));
@@ -50,7 +50,7 @@ Test(runtime_bytes, written_values_round_trip) {
     rt_write_be16(&w, 0xfffe);
     rt_write_be32(&w, 0xfffefdfc);
     rt_write_be64(&w, UINT64_MAX - 1);
-    rt_write_le16(&w, 0xfffe);
+    rt_write_bytes(&w, RT_BYTES_LITERAL("\xfe\xff"));
     rt_write_le32(&w, 0xfffefdfc);
     rt_write_le64(&w, UINT64_MAX - 1);
     rt_write_u8(&w, 0x80);

@@ -6,6 +6,7 @@
 
 #include "runtime/file.h"
 #include "tests/lib/harness.h"
+#include "tests/lib/file_ops.h"
 
 enum { RECORD_SIZE = 64, RECORDS = 400, AT_ONCE = 16 };
 
@@ -56,7 +57,7 @@ static void appended(struct rt_file_op *op, rt_err err) {
     unsigned side = rt_loop_index(rt_loop_current());
     HARNESS_CHECK(&crowd->harness, err == RT_OK);
     if (--member->left > 0) {
-        rt_file_append(op, crowd->file, &member->part, 1, crowd->sync, appended);
+        test_file_append(op, crowd->file, &member->part, 1, crowd->sync, appended);
         return;
     }
     if (--crowd->running[side] > 0) return;
@@ -81,7 +82,7 @@ static void side_start(struct harness *harness, struct rt_loop *loop) {
         member->crowd = crowd;
         member->part = RT_BYTES(member->record, RECORD_SIZE);
         member->left = RECORDS / AT_ONCE;
-        rt_file_append(&member->op, crowd->file, &member->part, 1, crowd->sync, appended);
+        test_file_append(&member->op, crowd->file, &member->part, 1, crowd->sync, appended);
     }
 }
 
@@ -140,7 +141,7 @@ static void closer_next(struct closer *closer) {
     struct rt_machine *machine = rt_loop_machine(rt_loop_current());
     rt_err err = rt_file_open_now(machine, closer->path, flags, &closer->file, NULL);
     HARNESS_CHECK(&closer->harness, err == RT_OK);
-    rt_file_append(&closer->op, closer->file, &closer->part, 1, false, closer_appended);
+    test_file_append(&closer->op, closer->file, &closer->part, 1, false, closer_appended);
 }
 
 static void closer_start(struct harness *harness, struct rt_loop *loop) {

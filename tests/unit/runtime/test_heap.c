@@ -38,7 +38,8 @@ static bool value_precedes(const void *a, const void *b, const void *) {
 }
 
 Test(rt_pqueue, values_come_in_order_after_removals_from_the_middle) {
-    const struct rt_pqueue_order order = {.item_size = sizeof(unsigned), .precedes = value_precedes};
+    const struct rt_pqueue_order order = {.item_size = sizeof(unsigned),
+                                          .precedes = value_precedes};
     unsigned items[COUNT] = {0};
     size_t count = COUNT;
     for (unsigned i = 0; i < COUNT; i++)

@@ -304,14 +304,6 @@ Test(runtime_log, errors_are_logged_in_words) {
     fixture_close(&f);
 }
 
-Test(runtime_log, level_names_are_parsed_in_any_case) {
-    enum rt_log_level level = RT_LOG_DEBUG;
-    cr_assert_eq(rt_log_level_parse("Warn", &level), RT_OK);
-    cr_assert_eq(level, RT_LOG_WARN);
-    cr_assert_eq(rt_log_level_parse("loud", &level), RT_EINVAL);
-    cr_assert_eq(rt_log_level_parse("", &level), RT_EINVAL);
-}
-
 Test(runtime_log, the_error_for_an_unwritable_log_file_contains_its_path) {
     struct rt_why why;
     struct rt_log *log = NULL;

@@ -6,6 +6,7 @@
 #include "runtime/nng_socket.h"
 #include "runtime/stream.h"
 #include "tests/lib/harness.h"
+#include "runtime/backend.h"
 
 #define GREETING(protocol) "\0SP\0\0" protocol "\0\0"
 #define LENGTH(byte) "\0\0\0\0\0\0\0" byte
@@ -58,9 +59,16 @@ static bool is_played(void) {
            rt_bytes_starts_with(rt_buf_bytes(&run.received), run.script->expected);
 }
 
+// A server pauses for good. Lifting the pause shows what the socket has held back.
+static void pause_lift(void) {
+    if (!run.socket.is_paused || run.socket.is_closing) return;
+    run.socket.is_paused = false;
+    rt_loop_machine(run.socket.loop)->backend->nng->pause_changed(&run.socket);
+}
+
 static void tick_fire(struct rt_timer *timer) {
     rt_timer_after(timer, 5 * RT_NS_PER_MS);
-    rt_nng_resume(&run.socket);
+    pause_lift();
     if (run.script->protocol == RT_NNG_PUB)
         rt_nng_broadcast(&run.socket, RT_BYTES_LITERAL("t "), RT_BYTES_LITERAL("\0x"));
     if (is_played() && !run.script->is_cut) rt_conn_close(&run.peer, RT_OK);

@@ -600,9 +600,6 @@ Test(runtime_real_machine, process_metrics_are_plausible) {
     cr_assert_lt(stats.start_ns, now_ns + 2 * RT_NS_PER_S);
     cr_assert_gt(stats.start_ns, now_ns - 3600 * RT_NS_PER_S,
                  "the process started less than an hour ago");
-    real_count_syscalls(machine, 3);
-    real_count_syscalls(machine, 4);
-    cr_assert_eq(rt_real_syscall_estimate(machine), 7);
     rt_real_close(machine);
 }
 

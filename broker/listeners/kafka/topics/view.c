@@ -1,6 +1,4 @@
 // The topics of a request as its client may see them.
-#include <assert.h>
-
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "proto/kafka/errors.h"
@@ -9,9 +7,6 @@
 // Topics beyond PARTITIONS_MAX in one response have no leaders.
 enum { OWNERS_LIMIT_MS = 3000, OUTAGE_LIMIT_MS = 250, PARTITIONS_MAX = 500000 };
 enum { RESPONSE_ITEM_BYTES = 192 };  // of a topic or partition, in the arena and encoded
-
-static_assert((int)PROTO_KAFKA_NAMES_MAX <= (int)BROKER_RESOLVE_NAMES_MAX,
-              "a query takes the topics of a request");
 
 // FINDING
 

@@ -73,10 +73,6 @@ void mqtt_shard_count_message(struct mqtt_shard *shard, size_t bytes) {
     broker_own_log_count_message(mqtt_log_of(shard)->machine, bytes);
 }
 
-void mqtt_shard_restart(struct mqtt_shard *shard, const char *why) {
-    broker_own_log_fail(mqtt_log_of(shard)->machine, why);
-}
-
 struct mqtt_log_figures mqtt_shard_figures(const struct mqtt_shard *shard) {
     const struct mqtt_log *log = mqtt_log_of(shard);
     const struct mqtt_batches *batches = &log->batches;

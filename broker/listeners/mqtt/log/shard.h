@@ -122,10 +122,6 @@ static inline bool mqtt_shard_has(const struct mqtt_shard *shard, struct rt_byte
     return mqtt_placement(space, name) % shard->count == shard->index;
 }
 
-// Nothing more is stored, and the shard closes in a later turn. It is replayed if this broker still
-// owns it. `why` is logged.
-void mqtt_shard_restart(struct mqtt_shard *shard, const char *why);
-
 // Counts a message from or to a device as load of the shard's bundle.
 void mqtt_shard_count_message(struct mqtt_shard *shard, size_t bytes);
 
@@ -173,10 +169,6 @@ struct mqtt_waiter {
 void mqtt_shard_wait(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
                      void (*done)(struct mqtt_waiter *waiter));
 void mqtt_waiter_cancel(struct mqtt_waiter *waiter);  // harmless if it does not wait
-
-static inline bool mqtt_waiter_is_waiting(const struct mqtt_waiter *waiter) {
-    return waiter->done != NULL;
-}
 
 // CALLS TO A PART of a shard on any loop or broker, by the rules of remote.h
 

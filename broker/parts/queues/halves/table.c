@@ -8,11 +8,6 @@ void half_table_fini(struct half_table *table) {
     half_items_clear(&table->items);
 }
 
-enum half_state half_table_state(const struct half_table *table, struct half_key key) {
-    const struct half_item *item = half_items_find(&table->items, key);
-    return item ? (enum half_state)item->state : HALF_UNKNOWN;
-}
-
 size_t half_table_unfinished(const struct half_table *table) {
     return table->counts[HALF_OPEN] + table->counts[HALF_PARKED] + table->counts[HALF_MOVING] +
            table->arriving;

@@ -56,7 +56,6 @@ struct half_table {
 };
 
 void half_table_fini(struct half_table *table);
-enum half_state half_table_state(const struct half_table *table, struct half_key key);
 // Returns how many half messages are neither in their target nor rolled back.
 size_t half_table_unfinished(const struct half_table *table);
 static inline bool half_item_is_open(const struct half_item *item) {

@@ -90,7 +90,8 @@ static bool is_before(const void *left, const void *right, const void *) {
     return a->at_ms < b->at_ms || (a->at_ms == b->at_ms && a->ordinal < b->ordinal);
 }
 
-static const struct rt_pqueue_order order = {.item_size = sizeof(struct retry_due), .precedes = is_before};
+static const struct rt_pqueue_order order = {.item_size = sizeof(struct retry_due),
+                                             .precedes = is_before};
 
 static bool is_current(const struct retry_table *table, const struct retry_due *due) {
     if (!broker_ordinal_set_has(&table->kept, due->ordinal)) return false;

@@ -91,20 +91,6 @@ class SharedLedgersTest(unittest.TestCase):
                   self.check(client, self.ours, digest, shape, "Ledger has been fenced off. Some other "
                              "client must have opened it to read"))
 
-    def test_our_client_waits_for_entries_that_the_java_client_adds(self):
-        for version, writer in self.java.items():
-            with self.subTest(version=version):
-                ledger = writer.ask("write CRC32C 3 3 2 5")
-                self.ours.begin(f"await {ledger} 8")
-                self.assertEqual(writer.ask("more 4"), "ok")
-                self.assertEqual(writer.ask("more 1"), "ok")  # this entry confirms the ones before it
-                self.assertEqual(self.ours.answer(), "ok")
-
-    def test_the_java_client_reads_entries_that_were_added_in_descending_order(self):
-        self.assertEqual(self.ours.ask("numbered 4711"), "ok")
-        self.assertEqual(self.ours.ask("close"), "ok")
-        self.assertEqual(self.java["v2"].ask("recover 4711"), "64")
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -155,6 +155,11 @@ static void frame_collect(struct connection *self, const struct proto_amqp_frame
     }
 }
 
+static bool has_content(uint32_t id) {
+    return id == PROTO_AMQP_BASIC_PUBLISH || id == PROTO_AMQP_BASIC_RETURN ||
+           id == PROTO_AMQP_BASIC_DELIVER || id == PROTO_AMQP_BASIC_GET_OK;
+}
+
 static void on_frame(struct rt_conn *conn, const struct rt_frame *received) {
     struct connection *self = rt_container_of(conn, struct connection, conn);
     struct proto_amqp_frame frame;
@@ -167,7 +172,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *received) {
     struct arrival arrival = {.body = rt_buf_bytes(&self->body)};
     protocol_check(self, !proto_amqp_method_decode(rt_buf_bytes(&self->method), &arrival.method),
                    "a bad method");
-    if (proto_amqp_method_has_content(arrival.method.id)) {
+    if (has_content(arrival.method.id)) {
         if (!self->properties.size || self->body.size < self->body_size) return;
         protocol_check(
             self,

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "runtime/metrics/metrics.h"
+#include "tests/lib/metrics_text.h"
 
 static const char *rendered(struct rt_metrics *metrics, struct rt_buf *out) {
     rt_buf_clear(out);
-    rt_metrics_render(metrics, out);
+    test_metrics_render(metrics, out);
     rt_buf_append(out, RT_BYTES("", 1));
     return (const char *)out->data;
 }

@@ -1,5 +1,4 @@
-// Requests of a writer to its bookies other than adds: force (make all entries durable) and write
-// LAC.
+// Explicit LACs: a writer tells its bookies the LAC without an add.
 #include "bookie/client/ledger_internal.h"
 
 struct broadcast_request {
@@ -11,8 +10,6 @@ struct broadcast_request {
 struct broadcast {
     struct ledger *ledger;
     struct ledger_op *op;   // NULL: has been completed
-    struct ledger_end end;  // up to here entries are durable when a force has succeeded
-    bool forces;
     unsigned needed, unanswered;
     rt_err err;
     struct broadcast_request requests[LEDGER_ENSEMBLE_MAX];
@@ -23,7 +20,6 @@ static void broadcast_finish(struct broadcast *broadcast, rt_err err) {
     struct ledger_op *op = broadcast->op;
     if (!op) return;
     broadcast->op = NULL;
-    if (!err && broadcast->forces) ledger_writer_forced(ledger->writer, broadcast->end);
     op->last_confirmed = ledger_last_confirmed(ledger);
     ledger_operation_finish(ledger->client->loop, op, err);
 }
@@ -67,16 +63,6 @@ static struct broadcast *broadcast_new(struct ledger *ledger, struct ledger_op *
     return broadcast;
 }
 
-// Every bookie has to succeed, because any ack quorum may consist of the others.
-void ledger_force(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn *done) {
-    struct broadcast *broadcast = broadcast_new(ledger, op, done);
-    const struct bookies_request force = {.kind = PROTO_BK_FORCE_LEDGER, .ledger = ledger->id};
-    broadcast->forces = true;
-    broadcast->end = ledger->writer->acked;
-    broadcast->needed = ledger->shape.ensemble_size;
-    broadcast_send(broadcast, ledger_slots_all(&ledger->shape), &force);
-}
-
 void ledger_write_lac(struct ledger *ledger, struct ledger_op *op, ledger_op_done_fn *done) {
     int64_t lac = ledger->writer->confirmed.last_entry;
     struct rt_buf record = {0};
@@ -98,7 +84,7 @@ void ledger_write_lac(struct ledger *ledger, struct ledger_op *op, ledger_op_don
     rt_buf_fini(&record);
 }
 
-// EXPLICIT LACS: each add carries the LAC, so only a writer without new adds has to send it by
+// IDLE WRITERS: each add carries the LAC, so only a writer without new adds has to send it by
 // itself.
 
 static void lac_was_sent(struct ledger_op *op, rt_err err) {

@@ -1,6 +1,8 @@
 // Resolves many names at once. A fixed number of workers takes the jobs in order: first the
 // permission and partitions of each name, then the owner of each partition. So a query with a
 // hundred thousand names has no more operations in flight than one with a hundred.
+#include "tests/sim/service/resolve_batch.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -11,17 +13,17 @@
 enum { WORKERS_MAX = 128, NAMES_PER_TURN = 1000 };
 
 struct worker {
-    struct broker_resolve_batch *batch;
-    struct broker_resolved *topic;
-    struct broker_resolved_owner *owner;
+    struct test_resolve_batch *batch;
+    struct test_resolved *topic;
+    struct test_resolved_owner *owner;
     struct broker_permission permission;
     struct broker_partitions_query partitions;
     struct broker_owner_query location;
     struct rt_list idle;
 };
 
-struct broker_resolve_batch {
-    struct broker_resolve *query;
+struct test_resolve_batch {
+    struct test_resolve *query;
     struct broker_service *service;
     struct broker_principal principal;
     struct broker_deadline deadline;
@@ -29,7 +31,7 @@ struct broker_resolve_batch {
     struct rt_arena arena;
     struct rt_buf full;
     // Each result is RT_ETIMEDOUT until it is known. `name.full` is the given name until then.
-    struct broker_resolved *topics;
+    struct test_resolved *topics;
     size_t count, next_name, owner_count;
     size_t next_topic;  // the owners of topics before it have been asked for
     uint32_t next_partition;
@@ -42,14 +44,14 @@ struct broker_resolve_batch {
 static const char too_slow[] = "The lookup has taken too long";
 static const char too_many[] = "The request names too many topics or partitions";
 
-static uint32_t owner_count_of(const struct broker_resolved *topic) {
+static uint32_t owner_count_of(const struct test_resolved *topic) {
     if (!topic->owners) return 0;
     return topic->partitions ? topic->partitions : 1;
 }
 
 // ENDING
 
-static void workers_stop(struct broker_resolve_batch *batch) {
+static void workers_stop(struct test_resolve_batch *batch) {
     batch->query->batch = NULL;
     broker_deadline_stop(&batch->deadline);
     rt_timer_cancel(&batch->next_turn);
@@ -60,7 +62,7 @@ static void workers_stop(struct broker_resolve_batch *batch) {
     }
 }
 
-static void batch_free(struct broker_resolve_batch *batch) {
+static void batch_free(struct test_resolve_batch *batch) {
     struct broker_service *service = batch->service;
     broker_principal_fini(&batch->principal);
     rt_arena_fini(&batch->arena);
@@ -69,7 +71,7 @@ static void batch_free(struct broker_resolve_batch *batch) {
     broker_service_unref(service);
 }
 
-static void batch_finish(struct broker_resolve_batch *batch) {
+static void batch_finish(struct test_resolve_batch *batch) {
     workers_stop(batch);
     batch->query->done(batch->query, batch->topics);
     batch_free(batch);
@@ -77,16 +79,16 @@ static void batch_finish(struct broker_resolve_batch *batch) {
 
 // Without this, each wave of workers would wait for its own deadline during an outage.
 static void on_deadline(struct broker_deadline *deadline, rt_err err) {
-    struct broker_resolve_batch *batch =
-        rt_container_of(deadline, struct broker_resolve_batch, deadline);
+    struct test_resolve_batch *batch =
+        rt_container_of(deadline, struct test_resolve_batch, deadline);
     for (size_t i = 0; i < batch->count && err == RT_EUNREACHABLE; i++) {
-        struct broker_resolved *topic = &batch->topics[i];
+        struct test_resolved *topic = &batch->topics[i];
         if (topic->err == RT_ETIMEDOUT) {
             topic->err = err;
             topic->why = broker_no_metadata;
         }
         for (uint32_t k = 0; k < owner_count_of(topic); k++) {
-            struct broker_resolved_owner *owner = &topic->owners[k];
+            struct test_resolved_owner *owner = &topic->owners[k];
             if (owner->err == RT_ETIMEDOUT) {
                 owner->err = err;
                 owner->why = broker_no_metadata;
@@ -98,18 +100,18 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 
 // JOBS
 
-static void jobs_start(struct broker_resolve_batch *batch);
+static void jobs_start(struct test_resolve_batch *batch);
 
 static void job_finish(struct worker *worker) {
-    struct broker_resolve_batch *batch = worker->batch;
+    struct test_resolve_batch *batch = worker->batch;
     batch->busy--;
     rt_list_push_back(&batch->idle, &worker->idle);
     jobs_start(batch);
 }
 
-static void owners_reserve(struct broker_resolve_batch *batch, struct broker_resolved *topic) {
+static void owners_reserve(struct test_resolve_batch *batch, struct test_resolved *topic) {
     uint32_t count = topic->partitions ? topic->partitions : 1;
-    if (count > BROKER_RESOLVE_OWNERS_MAX - batch->owner_count) {
+    if (count > TEST_RESOLVE_OWNERS_MAX - batch->owner_count) {
         topic->err = RT_ETOOBIG;
         topic->why = too_many;
         return;
@@ -117,12 +119,12 @@ static void owners_reserve(struct broker_resolve_batch *batch, struct broker_res
     batch->owner_count += count;
     topic->owners = rt_arena_zero(&batch->arena, count, sizeof(*topic->owners));
     for (uint32_t i = 0; i < count; i++)
-        topic->owners[i] = (struct broker_resolved_owner){.err = RT_ETIMEDOUT, .why = too_slow};
+        topic->owners[i] = (struct test_resolved_owner){.err = RT_ETIMEDOUT, .why = too_slow};
 }
 
 static void on_partitions(struct broker_partitions_query *query, rt_err err) {
     struct worker *worker = rt_container_of(query, struct worker, partitions);
-    struct broker_resolved *topic = worker->topic;
+    struct test_resolved *topic = worker->topic;
     topic->err = err;
     topic->why = query->why;
     topic->partitions = query->partitions;
@@ -132,7 +134,7 @@ static void on_partitions(struct broker_partitions_query *query, rt_err err) {
 
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct worker *worker = rt_container_of(permission, struct worker, permission);
-    struct broker_resolved *topic = worker->topic;
+    struct test_resolved *topic = worker->topic;
     if (!err)
         return broker_resolve_partitions(worker->batch->service, &topic->name, &worker->partitions);
     topic->err = err == RT_ENOTFOUND ? RT_EACCESS : err;
@@ -143,8 +145,8 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
 }
 
 // Returns false if the name is invalid, so that the worker has nothing to do.
-static bool name_job_start(struct worker *worker, struct broker_resolved *topic) {
-    struct broker_resolve_batch *batch = worker->batch;
+static bool name_job_start(struct worker *worker, struct test_resolved *topic) {
+    struct test_resolve_batch *batch = worker->batch;
     const struct broker_access access = {.action = BROKER_LOOKUP, .topic = &topic->name};
     struct broker_name name;
     if (topic->err == RT_ETOOBIG) return false;
@@ -163,7 +165,7 @@ static bool name_job_start(struct worker *worker, struct broker_resolved *topic)
 }
 
 // Neighbouring partitions often have one owner, and then share its texts.
-static const char *text_keep(struct broker_resolve_batch *batch, const char *text,
+static const char *text_keep(struct test_resolve_batch *batch, const char *text,
                              const char *earlier) {
     if (!text[0]) return "";
     if (earlier && strcmp(text, earlier) == 0) return earlier;
@@ -172,7 +174,7 @@ static const char *text_keep(struct broker_resolve_batch *batch, const char *tex
 
 static void on_owner(struct broker_owner_query *query, rt_err err) {
     struct worker *worker = rt_container_of(query, struct worker, location);
-    struct broker_resolved_owner *owner = worker->owner;
+    struct test_resolved_owner *owner = worker->owner;
     struct broker_location *kept = &owner->location;
     const struct broker_location earlier =
         owner > worker->topic->owners ? owner[-1].location : *kept;
@@ -189,8 +191,8 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
 }
 
 // Returns false if the suffix makes the name of the partition too long.
-static bool owner_job_start(struct worker *worker, struct broker_resolved *topic, uint32_t index) {
-    struct broker_resolve_batch *batch = worker->batch;
+static bool owner_job_start(struct worker *worker, struct test_resolved *topic, uint32_t index) {
+    struct test_resolve_batch *batch = worker->batch;
     struct broker_name name;
     worker->topic = topic;
     worker->owner = &topic->owners[index];
@@ -198,7 +200,7 @@ static bool owner_job_start(struct worker *worker, struct broker_resolved *topic
     broker_partition_name(&topic->name, topic->partitions ? (int64_t)index : -1, &batch->full);
     if (broker_name_parse(rt_buf_bytes(&batch->full), &name)) {
         *worker->owner =
-            (struct broker_resolved_owner){.err = RT_EINVAL, .why = "Invalid topic name"};
+            (struct test_resolved_owner){.err = RT_EINVAL, .why = "Invalid topic name"};
         return false;
     }
     broker_resolve_owner(batch->service, &name, &worker->location);
@@ -208,12 +210,12 @@ static bool owner_job_start(struct worker *worker, struct broker_resolved *topic
 enum step { STEP_STARTED, STEP_SKIPPED, STEP_NONE };
 
 static enum step next_job_start(struct worker *worker) {
-    struct broker_resolve_batch *batch = worker->batch;
+    struct test_resolve_batch *batch = worker->batch;
     if (batch->next_name < batch->count)
         return name_job_start(worker, &batch->topics[batch->next_name++]) ? STEP_STARTED
                                                                           : STEP_SKIPPED;
     if (batch->next_topic == batch->count) return STEP_NONE;
-    struct broker_resolved *topic = &batch->topics[batch->next_topic];
+    struct test_resolved *topic = &batch->topics[batch->next_topic];
     if (topic->err == RT_ETIMEDOUT) return STEP_NONE;  // a worker still reads its partitions
     if (batch->next_partition < owner_count_of(topic))
         return owner_job_start(worker, topic, batch->next_partition++) ? STEP_STARTED
@@ -223,7 +225,7 @@ static enum step next_job_start(struct worker *worker) {
     return STEP_SKIPPED;
 }
 
-static void jobs_start(struct broker_resolve_batch *batch) {
+static void jobs_start(struct test_resolve_batch *batch) {
     for (unsigned steps = 0; !rt_list_is_empty(&batch->idle); steps++) {
         struct worker *worker = rt_container_of(batch->idle.next, struct worker, idle);
         if (steps == NAMES_PER_TURN) return rt_timer_after(&batch->next_turn, 0);
@@ -237,24 +239,24 @@ static void jobs_start(struct broker_resolve_batch *batch) {
 }
 
 static void on_next_turn(struct rt_timer *timer) {
-    jobs_start(rt_container_of(timer, struct broker_resolve_batch, next_turn));
+    jobs_start(rt_container_of(timer, struct test_resolve_batch, next_turn));
 }
 
 // STARTING
 
-static void names_copy(struct broker_resolve_batch *batch, const struct broker_resolve *query) {
+static void names_copy(struct test_resolve_batch *batch, const struct test_resolve *query) {
     batch->count = query->count;
     batch->topics = rt_arena_zero(&batch->arena, query->count + 1, sizeof(*batch->topics));
     for (size_t i = 0; i < query->count; i++) {
-        struct broker_resolved *topic = &batch->topics[i];
-        bool is_within = i < BROKER_RESOLVE_NAMES_MAX;
+        struct test_resolved *topic = &batch->topics[i];
+        bool is_within = i < TEST_RESOLVE_NAMES_MAX;
         topic->err = is_within ? RT_ETIMEDOUT : RT_ETOOBIG;
         topic->why = is_within ? too_slow : too_many;
         if (is_within) topic->name.full = rt_arena_copy(&batch->arena, query->names[i]);
     }
 }
 
-static void workers_init(struct broker_resolve_batch *batch, const struct broker_resolve *query) {
+static void workers_init(struct test_resolve_batch *batch, const struct test_resolve *query) {
     const struct broker_owner_query location = {
         .listener =
             query->listener ? rt_arena_text(&batch->arena, rt_bytes_of(query->listener)) : NULL,
@@ -271,10 +273,10 @@ static void workers_init(struct broker_resolve_batch *batch, const struct broker
     }
 }
 
-void broker_resolve(struct broker_service *service, struct broker_resolve *query) {
+void test_resolve(struct broker_service *service, struct test_resolve *query) {
     bool needs_all = query->finds_owners || query->count >= WORKERS_MAX;
     unsigned workers = needs_all ? WORKERS_MAX : (unsigned)query->count;
-    struct broker_resolve_batch *batch =
+    struct test_resolve_batch *batch =
         rt_alloc_zero(1, sizeof(*batch) + workers * sizeof(batch->workers[0]));
     assert(!query->batch);
     query->batch = batch;
@@ -295,8 +297,8 @@ void broker_resolve(struct broker_service *service, struct broker_resolve *query
     rt_timer_after(&batch->next_turn, 0);
 }
 
-void broker_resolve_abandon(struct broker_resolve *query) {
-    struct broker_resolve_batch *batch = query->batch;
+void test_resolve_abandon(struct test_resolve *query) {
+    struct test_resolve_batch *batch = query->batch;
     if (!batch) return;
     workers_stop(batch);
     batch_free(batch);
