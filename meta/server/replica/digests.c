@@ -123,11 +123,8 @@ static void digest_send(struct meta_replica *replica) {
     rt_buf_clear(&replica->frame);
     struct rt_writer w = rt_writer_into(&replica->frame);
     meta_peer_digest_encode(&own, &w);
-    for (unsigned i = 0; i < config->count; i++) {
-        uint64_t id = config->members[i].id;
-        if (meta_peers_takes_digests(replica->peers, id))
-            meta_peers_send(replica->peers, id, rt_buf_bytes(&replica->frame));
-    }
+    for (unsigned i = 0; i < config->count; i++)
+        meta_peers_send(replica->peers, config->members[i].id, rt_buf_bytes(&replica->frame));
 }
 
 bool replica_digests_tick(struct meta_replica *replica) {

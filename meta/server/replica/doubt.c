@@ -130,7 +130,6 @@ void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_
     hearing->has_history = true;
     if (!report->last.index) return;
     hearing->last = replica_later_of(hearing->last, report->last);
-    if (!report->takes_progress) hearing->stored = replica_later_of(hearing->stored, report->last);
 }
 
 void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
@@ -166,7 +165,7 @@ static bool has_heard_all(const struct meta_replica *replica) {
         const struct meta_member *member = &replica->members[i];
         if (member->is_observer || member->id == replica->options.node_id) continue;
         const struct replica_peer_report *heard = &replica->heard[i];
-        bool tells = heard->takes_progress && heard->cluster == replica->identity.cluster;
+        bool tells = heard->cluster == replica->identity.cluster;
         if (!heard->is_heard || (tells && !heard->has_told_progress)) return false;
         others++;
     }

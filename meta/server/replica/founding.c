@@ -76,7 +76,6 @@ void replica_peer_report(struct meta_replica *replica, const struct meta_peer_he
                                          .is_invited = hello->is_invited,
                                          .is_newcomer = hello->is_newcomer,
                                          .has_data = hello->has_data,
-                                         .takes_progress = hello->takes_progress,
                                          .last = hello->last};
     replica_doubt_hear(replica, &report);
     for (unsigned i = 0; i < replica->options.member_count; i++) {

@@ -1,7 +1,6 @@
 // Requests of operators to change the members: the leader takes the next step (member_step.h).
 // Another member forwards the request and waits for the answer. A lost answer does no harm, as the
 // operator's program repeats its request.
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "meta/server/replica/replica_internal.h"
@@ -87,12 +86,6 @@ static bool forward(struct meta_replica *replica, struct meta_member_request *re
     if (!leader || replica->closing || replica->failing) return false;
     request->answer.leader = leader;
     if (!meta_peers_is_connected(replica->peers, leader)) return false;
-    if (!meta_peers_takes_wishes(replica->peers, leader)) {
-        request->answer.state = META_MEMBER_REFUSED;
-        snprintf(request->answer.text, sizeof(request->answer.text),
-                 "server %" PRIu64 " leads and is of an older version: update it first", leader);
-        return false;
-    }
     request->ticket = meta_replica_next_ticket(replica);
     request->due_ns = rt_loop_now(replica->loop) + ANSWER_MS * RT_NS_PER_MS;
     rt_buf_clear(&replica->frame);

@@ -52,7 +52,7 @@ static void hello_fill(struct meta_peers_events *events, struct meta_peer_hello 
     hello->has_data = replica_has_data(replica);
     hello->is_newcomer = replica_is_newcomer(replica, hello->to);
     hello->is_invited = replica_invites(replica, hello->to);
-    hello->takes_wishes = hello->takes_digests = hello->takes_progress = hello->takes_puts = true;
+    hello->takes_puts = true;
     snprintf(hello->address, sizeof(hello->address), "%s", own_address(replica));
 }
 

@@ -7,10 +7,8 @@ enum {
     FLAG_VIRGIN = 1,
     FLAG_ANSWER = 2,
     FLAG_INVITED = 4,
-    FLAG_WISHES = 8,
     FLAG_NEWCOMER = 16,
-    FLAG_DIGESTS = 32,
-    FLAG_PROGRESS = 64,
+    FLAGS_ALWAYS = 8 | 32 | 64,
     FLAG_DATA = 128
 };
 
@@ -23,10 +21,8 @@ void meta_peer_hello_encode(const struct meta_peer_hello *hello, struct rt_write
     rt_write_u8(
         w,
         (uint8_t)((hello->has_no_history ? FLAG_VIRGIN : 0) | (hello->is_answer ? FLAG_ANSWER : 0) |
-                  (hello->is_invited ? FLAG_INVITED : 0) | (hello->takes_wishes ? FLAG_WISHES : 0) |
-                  (hello->is_newcomer ? FLAG_NEWCOMER : 0) |
-                  (hello->takes_digests ? FLAG_DIGESTS : 0) |
-                  (hello->takes_progress ? FLAG_PROGRESS : 0) | (hello->has_data ? FLAG_DATA : 0)));
+                  (hello->is_invited ? FLAG_INVITED : 0) | FLAGS_ALWAYS |
+                  (hello->is_newcomer ? FLAG_NEWCOMER : 0) | (hello->has_data ? FLAG_DATA : 0)));
     rt_write_be64(w, hello->cluster);
     rt_write_be64(w, hello->from);
     rt_write_be64(w, hello->to);
@@ -45,10 +41,7 @@ rt_err meta_peer_hello_decode(struct rt_bytes frame, struct meta_peer_hello *hel
     hello->has_no_history = (flags & FLAG_VIRGIN) != 0;
     hello->is_answer = (flags & FLAG_ANSWER) != 0;
     hello->is_invited = (flags & FLAG_INVITED) != 0;
-    hello->takes_wishes = (flags & FLAG_WISHES) != 0;
     hello->is_newcomer = (flags & FLAG_NEWCOMER) != 0;
-    hello->takes_digests = (flags & FLAG_DIGESTS) != 0;
-    hello->takes_progress = (flags & FLAG_PROGRESS) != 0;
     hello->has_data = (flags & FLAG_DATA) != 0;
     hello->cluster = rt_read_be64(&r);
     hello->from = rt_read_be64(&r);

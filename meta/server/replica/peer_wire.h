@@ -2,8 +2,8 @@
 //
 // HELLO    magic "GMP1", flags (u8): 1 the sender is virgin (its log has only the founding entry),
 //          2 this is an answer, 4 the receiver is, or is to become, a member of the sender's
-//          cluster, 8 the sender understands WISH, 16 the receiver cannot have voted in the
-//          sender's cluster (doubt.c), 32 the sender understands DIGEST, 64 and PROGRESS,
+//          cluster, 16 the receiver cannot have voted in the sender's cluster (doubt.c), 8, 32 and
+//          64 are always set (0.4 sends WISH, DIGEST and PROGRESS only to a peer that sets them),
 //          128 the sender's tree has data (founding.c); cluster, from, to, last
 //          index, last term (u64 each), address of the sender (u8 size and bytes). First frame in
 //          both directions of every connection. The accepting side sends only answers.
@@ -21,14 +21,13 @@
 // MEMBERS_ASK     an encoded command: a client's reconfig request, for the leader
 // MEMBERS_ANSWER  its ticket (u64), the error for the client (i32), the configuration index (u64)
 // WISH     ticket (u64), kind (u8), id (u64), address (u8 size and bytes): an operator's request to
-//          change the members, for the leader (member_step.h). Sent only if the leader's hello
-//          allows it, because older versions close the connection when they receive it.
+//          change the members, for the leader (member_step.h).
 // STEP     its ticket (u64), state (u8), the leader's id (u64), text (u8 size and bytes)
 // DIGEST   applied index and digest of the sender's tree (u64 each), and 1 (u8) if a majority has
-//          the same tree (digests.c). Sent only if the receiver's hello allows it.
+//          the same tree (digests.c).
 // PROGRESS three positions (index and term, u64 each): the last entry that the sender has applied,
 //          the last that it has stored, and the last that it has seen the receiver apply, or zeroes
-//          (progress.c). Sent only if the receiver's hello allows it.
+//          (progress.c).
 // PING     empty; sent every second by the side that opened the connection, and answered by PONG.
 //          Detects connections that only one side has lost.
 #ifndef GEMINGA_META_SERVER_REPLICA_PEER_WIRE_H
@@ -56,8 +55,7 @@ enum meta_peer_frame {
 enum { META_PEER_TOUCHES_MAX = 4096, META_PEER_FRAME_MAX = 36 << 20 };
 
 struct meta_peer_hello {
-    bool has_no_history, is_answer, is_invited, takes_wishes, is_newcomer, takes_digests;
-    bool takes_progress, has_data;
+    bool has_no_history, is_answer, is_invited, is_newcomer, has_data;
     bool takes_puts;   // not encoded: the sender answers an empty TOUCH
     uint64_t cluster;  // 0: unknown, the sender wants to join one
     uint64_t from, to;

@@ -32,7 +32,6 @@ struct peer {
     bool open;
     bool dialing;  // from connecting until on_closed
     bool greeted;  // it has answered the hello
-    bool takes_wishes, takes_digests, takes_progress;
     enum meta_peer_puts puts;
     bool announced;  // a failed connection attempt has been logged
     uint64_t established_ms, sent;
@@ -132,9 +131,6 @@ static void peer_on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
         return;
     }
     peer->greeted = true;
-    peer->takes_wishes = hello.takes_wishes;
-    peer->takes_digests = hello.takes_digests;
-    peer->takes_progress = hello.takes_progress;
     peer->puts = META_PEER_PUTS_UNKNOWN;
     conn_send(conn, PUTS_FRAME);
     peer->established_ms = rt_machine_wall_ns(rt_loop_machine(conn->loop)) / RT_NS_PER_MS;
@@ -265,21 +261,6 @@ bool meta_peers_update(struct meta_peers *peers, uint64_t id, const char *member
 bool meta_peers_is_connected(const struct meta_peers *peers, uint64_t id) {
     struct peer *peer = peer_find(peers, id);
     return peer && peer->greeted;
-}
-
-bool meta_peers_takes_wishes(const struct meta_peers *peers, uint64_t id) {
-    struct peer *peer = peer_find(peers, id);
-    return peer && peer->greeted && peer->takes_wishes;
-}
-
-bool meta_peers_takes_digests(const struct meta_peers *peers, uint64_t id) {
-    struct peer *peer = peer_find(peers, id);
-    return peer && peer->greeted && peer->takes_digests;
-}
-
-bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id) {
-    struct peer *peer = peer_find(peers, id);
-    return peer && peer->greeted && peer->takes_progress;
 }
 
 enum meta_peer_puts meta_peers_puts(const struct meta_peers *peers, uint64_t id) {

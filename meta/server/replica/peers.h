@@ -46,10 +46,6 @@ rt_err meta_peers_open_now(struct rt_loop *loop, const struct meta_peers_options
 // its connection ends. Returns false if there are too many non-members.
 bool meta_peers_update(struct meta_peers *peers, uint64_t id, const char *member_address);
 bool meta_peers_is_connected(const struct meta_peers *peers, uint64_t id);
-// False: not connected, or its version does not understand META_PEER_WISH.
-bool meta_peers_takes_wishes(const struct meta_peers *peers, uint64_t id);
-bool meta_peers_takes_digests(const struct meta_peers *peers, uint64_t id);   // META_PEER_DIGEST
-bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id);  // META_PEER_PROGRESS
 enum meta_peer_puts { META_PEER_PUTS_UNKNOWN, META_PEER_PUTS_TAKEN, META_PEER_PUTS_TOO_OLD };
 // Whether the peer applies putNodes. Known soon after it is connected.
 enum meta_peer_puts meta_peers_puts(const struct meta_peers *peers, uint64_t id);

@@ -209,7 +209,7 @@ struct raft_position replica_last_stored(const struct meta_replica *replica) {
 }
 
 static void progress_send(struct meta_replica *replica, uint64_t to, struct raft_position seen) {
-    if (!replica->log || !meta_peers_takes_progress(replica->peers, to)) return;
+    if (!replica->log || !meta_peers_is_connected(replica->peers, to)) return;
     const struct meta_position applied = meta_store_totals(replica->store).applied;
     const struct meta_peer_progress own = {.applied = {applied.index, applied.term},
                                            .last = replica_last_stored(replica),

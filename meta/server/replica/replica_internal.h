@@ -58,7 +58,7 @@ struct replica_held_message {
 struct replica_peer_report {
     uint64_t cluster;  // 0: no hello yet, or the peer does not know its cluster
     bool is_heard, has_no_history, is_invited, is_newcomer, has_data;
-    bool takes_progress, has_told_progress;
+    bool has_told_progress;
     struct raft_position last;
 };
 
@@ -83,7 +83,7 @@ struct replica_hearing {
     bool has_history, is_newcomer, has_lasting_leader;
     uint64_t term;
     struct raft_position last;    // by their hellos, with their current terms
-    struct raft_position stored;  // the latest entry that one of them has; `last` of older versions
+    struct raft_position stored;  // the latest entry that one of them has
     uint64_t leader_term, leader_round, leader_ns;  // the first heartbeat of the latest leader
 };
 

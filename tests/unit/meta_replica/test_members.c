@@ -180,25 +180,12 @@ Test(meta_replica_members, session_expires_after_a_change_of_leader) {
     rt_free(stage);
 }
 
-// AN OLDER LEADER closes the connection when it receives the request of an operator, and with it
-// the requests of all clients of the follower.
+// REQUESTS OF OPERATORS
 
 static struct asked {
     struct meta_member_request request;
     bool is_done;
 } asked;
-static void (*hello_fill)(struct meta_peers_events *events, struct meta_peer_hello *hello);
-
-static void old_hello_fill(struct meta_peers_events *events, struct meta_peer_hello *hello) {
-    hello_fill(events, hello);
-    hello->takes_wishes = false;
-}
-
-static void age_piece(struct stage_node *node, void *argument) {
-    (void)argument;
-    hello_fill = node->replica->peer_events.hello;
-    node->replica->peer_events.hello = old_hello_fill;
-}
 
 static void on_answered(struct meta_member_request *request) {
     rt_container_of(request, struct asked, request)->is_done = true;
@@ -210,21 +197,13 @@ static void ask_piece(struct stage_node *node, void *argument) {
     meta_replica_member_request(node->replica, &asked.request);
 }
 
-Test(meta_replica_members, follower_sends_no_request_of_an_operator_to_an_older_leader) {
+Test(meta_replica_members, follower_forwards_the_request_of_an_operator) {
     struct stage *stage = three_with_data(3, 8);
     uint64_t leader = stage_leader(stage);
     struct stage_node *follower = stage_node(stage, leader % 3 + 1);
     stage_run(follower, ask_piece, NULL);
     stage_pass(stage, 1000);
     cr_assert(asked.is_done && asked.request.answer.state == META_MEMBER_DONE);
-    stage_run(stage_node(stage, leader), age_piece, NULL);
-    rt_sim_reset_connections(stage->sim, follower->sim_node, stage_node(stage, leader)->sim_node);
-    stage_pass(stage, 1000);
-    cr_assert_eq(stage_leader(stage), leader);
-    stage_run(follower, ask_piece, NULL);
-    stage_pass(stage, 1000);
-    cr_assert(asked.is_done && asked.request.answer.state == META_MEMBER_REFUSED);
-    cr_assert_not_null(strstr(asked.request.answer.text, "older version"));
     stage_close(stage);
     rt_free(stage);
 }

@@ -22,10 +22,10 @@ static struct rt_buf hello_bytes(const struct meta_peer_hello *hello) {
 }
 
 Test(meta_replica_peer_wire, hello_has_golden_bytes) {
-    static const uint8_t golden[] = {1, 'G', 'M', 'P', '1', 3, 1, 2, 3,   4,   5,   6,   7,
-                                     8, 0,   0,   0,   0,   0, 0, 0, 3,   0,   0,   0,   0,
-                                     0, 0,   0,   4,   0,   0, 0, 0, 0,   0,   0,   9,   0,
-                                     0, 0,   0,   0,   0,   0, 2, 5, 'h', ':', '1', ':', '2'};
+    static const uint8_t golden[] = {1, 'G', 'M', 'P', '1', 107, 1, 2, 3,   4,   5,   6,   7,
+                                     8, 0,   0,   0,   0,   0,   0, 0, 3,   0,   0,   0,   0,
+                                     0, 0,   0,   4,   0,   0,   0, 0, 0,   0,   0,   9,   0,
+                                     0, 0,   0,   0,   0,   0,   2, 5, 'h', ':', '1', ':', '2'};
     const struct meta_peer_hello hello = sample();
     struct rt_buf buf = hello_bytes(&hello);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&buf), RT_BYTES(golden, sizeof(golden))));
@@ -37,12 +37,12 @@ Test(meta_replica_peer_wire, hello_survives_encoding) {
         struct meta_peer_hello hello = sample(), again;
         hello.has_no_history = flags & 1;
         hello.is_answer = (flags & 2) != 0;
-        hello.takes_wishes = (flags & 4) != 0;
+        hello.is_invited = (flags & 4) != 0;
         struct rt_buf buf = hello_bytes(&hello);
         cr_assert_eq(meta_peer_hello_decode(rt_buf_bytes(&buf), &again), RT_OK);
         cr_assert_eq(again.has_no_history, hello.has_no_history);
         cr_assert_eq(again.is_answer, hello.is_answer);
-        cr_assert_eq(again.takes_wishes, hello.takes_wishes);
+        cr_assert_eq(again.is_invited, hello.is_invited);
         cr_assert_eq(again.cluster, hello.cluster);
         cr_assert(again.from == 3 && again.to == 4);
         cr_assert(again.last.index == 9 && again.last.term == 2);
