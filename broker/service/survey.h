@@ -140,13 +140,4 @@ struct broker_epochs_query {
 };
 void broker_survey_own_epochs(struct broker_service *service, struct broker_epochs_query *query);
 
-struct broker_release_query {
-    const char *listener;  // static
-    long minor;
-    bool is_reached;  // result: all brokers with the listener are known to run 0.MINOR or later
-    void (*done)(struct broker_release_query *query);
-    struct broker_survey_trip trip;
-};
-void broker_survey_release(struct broker_service *service, struct broker_release_query *query);
-
 #endif

@@ -333,18 +333,6 @@ bool broker_peer_takes_bundles(const struct broker_peer *peer) {
     return peer && (peer->peers->is_extensible || json_object_get(peer->record, "brokerId"));
 }
 
-static const char *version_of(const struct broker_peer *peer) {
-    const json_t *field = json_object_get(peer->record, "brokerVersionString");
-    const char *version =
-        json_string_value(field ? field : json_object_get(peer->record, "brokerVersion"));
-    return version ? version : "";
-}
-
-bool broker_peer_is_older(const struct broker_peer *peer, long minor) {
-    return strncmp(version_of(peer), "0.", 2) == 0 &&
-           strtol(version_of(peer) + 2, NULL, 10) < minor;
-}
-
 void broker_peers_promise(struct broker_peers *peers, const char *name,
                           const struct broker_peer *peer) {
     struct broker_load_member *member = broker_load_member_find(&peers->cluster, peer->id);

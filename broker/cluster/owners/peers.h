@@ -85,8 +85,6 @@ bool broker_peer_is_self(const struct broker_peer *peer);
 // Whether it can take a bundle that is offered to it by `unload?destinationBroker=`. Pulsar's
 // brokers cannot: their leader remembers the destination until the next lookup. NULL: no.
 bool broker_peer_takes_bundles(const struct broker_peer *peer);
-// Whether it names a release of Geminga before 0.MINOR, or one of Apache Pulsar.
-bool broker_peer_is_older(const struct broker_peer *peer, long minor);
 // Whether it has the listener for the topics of broker/names/state_topics.h. NULL: no.
 bool broker_peer_runs_own_logs(const struct broker_peer *peer);
 // Remembers the broker that the next lookup of a bundle without an owner has to choose. Only the

@@ -19,14 +19,9 @@ struct rt_bytes kafka_txn_key(const char *space, struct rt_bytes transactional_i
     return RT_BYTES(key, size);
 }
 
-static void call_start(struct kafka_txn_check *check, bool adds);
-
-// A coordinator of release 0.3 refuses to add, but the client may have added the member itself.
 static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
     struct kafka_txn_check *check = rt_container_of(call, struct kafka_txn_check, call);
-    if (refusal && !call->is_unanswered && strcmp(call->handler, KAFKA_TXN_ADD_HANDLER) == 0)
-        return call_start(check, false);
     struct rt_reader r = rt_reader_over(answer);
     uint8_t verdict = rt_read_u8(&r);
     check->txn.most = rt_read_be64(&r);
@@ -36,7 +31,7 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     check->done(check, is_valid ? (enum kafka_txn_verdict)verdict : KAFKA_TXN_UNDECIDED);
 }
 
-static void call_start(struct kafka_txn_check *check, bool adds) {
+void kafka_txn_check_start(struct broker_service *service, struct kafka_txn_check *check) {
     struct rt_arena arena = {0};
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
@@ -44,23 +39,18 @@ static void call_start(struct kafka_txn_check *check, bool adds) {
     rt_write_be16(&w, (uint16_t)check->epoch);
     broker_sized_write(&w, check->topic);
     broker_sized_write(&w, check->group);
-    if (adds) {
+    if (check->adds) {
         broker_sized_write(&w, check->role);
         rt_write_u8(&w, check->is_limited);
     }
     check->call = (struct broker_remote_call){
-        .handler = adds ? KAFKA_TXN_ADD_HANDLER : KAFKA_TXN_CHECK_HANDLER,
+        .handler = check->adds ? KAFKA_TXN_ADD_HANDLER : KAFKA_TXN_CHECK_HANDLER,
         .key = kafka_txn_key(check->space, check->transactional_id, &arena),
         .bytes = rt_buf_bytes(&bytes),
         .done = on_answer};
-    broker_remote_call_start(check->service, &check->call);
+    broker_remote_call_start(service, &check->call);
     rt_buf_fini(&bytes);
     rt_arena_fini(&arena);
-}
-
-void kafka_txn_check_start(struct broker_service *service, struct kafka_txn_check *check) {
-    check->service = service;
-    call_start(check, check->adds);
 }
 
 void kafka_txn_check_abandon(struct kafka_txn_check *check) {

@@ -24,8 +24,7 @@ enum kafka_txn_verdict {
     KAFKA_TXN_OVER_LIMIT         // POLICY_VIOLATION; only with `adds`
 };
 
-// Owned by the caller. What it points to is copied at the start, but with `adds` it is borrowed
-// until `done`.
+// Owned by the caller. What it points to is copied at the start.
 struct kafka_txn_check {
     const char *space;
     struct rt_bytes transactional_id;
@@ -41,7 +40,6 @@ struct kafka_txn_check {
     struct broker_txn_id txn;  // the result of KAFKA_TXN_OPEN
 
     struct broker_remote_call call;  // private from here
-    struct broker_service *service;
 };
 void kafka_txn_check_start(struct broker_service *service, struct kafka_txn_check *check);
 // `done` is not called, and the struct may be freed at once. Harmless if it is not under way.

@@ -3,12 +3,10 @@
 #include <ctype.h>
 
 #include "broker/listeners/kafka/core/request.h"
-#include "broker/service/survey.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 
 enum { FIRST_WITH_SOFTWARE = 3, SOFTWARE_TEXT_MAX = 64, FEATURES = 3 };
-enum { TRANSACTIONS_2_SINCE = 4 };  // release 0.4
 
 // Kafka's rule: letters and digits, with dots and hyphens between them.
 static bool software_text_is_valid(struct rt_bytes text) {
@@ -45,46 +43,30 @@ static void handler_list(struct proto_kafka_api_versions_response *response,
 
 // FEATURES
 
-struct versions_call {
-    struct broker_release_query query;
-    struct kafka_request *request;
-};
-
 static void feature_list(struct proto_kafka_api_versions_response *response, const char *name,
-                         int16_t level, int16_t level_max) {
+                         int16_t level) {
     size_t at = response->supported_features_count++;
     response->finalized_features_count++;
     response->supported_features[at].name = response->finalized_features[at].name =
         rt_bytes_of(name);
     response->supported_features[at].min_version = 1;
-    response->supported_features[at].max_version = level_max;
+    response->supported_features[at].max_version = level;
     response->finalized_features[at].min_version_level = level;
     response->finalized_features[at].max_version_level = level;
 }
 
 // Tools look for the features of groups before they use the newer kinds. A producer takes the
 // features with the highest epoch, and expects them of all brokers.
-static void on_release(struct broker_release_query *query) {
-    struct kafka_request *request = rt_container_of(query, struct versions_call, query)->request;
+static void features_list(struct kafka_request *request) {
     struct proto_kafka_api_versions_response *response = request->response;
     response->supported_features =
         rt_arena_zero(&request->arena, FEATURES, sizeof(*response->supported_features));
     response->finalized_features =
         rt_arena_zero(&request->arena, FEATURES, sizeof(*response->finalized_features));
-    response->finalized_features_epoch = query->is_reached;
-    feature_list(response, "group.version", 1, 1);
-    feature_list(response, "share.version", 1, 1);
-    if (request->server->transaction_machines)
-        feature_list(response, "transaction.version", query->is_reached ? 2 : 1, 2);
-    kafka_request_answer(request);
-}
-
-static void features_answer(struct kafka_request *request) {
-    struct versions_call *call = rt_arena_alloc(&request->arena, sizeof(*call));
-    *call = (struct versions_call){
-        .query = {.listener = KAFKA_LISTENER, .minor = TRANSACTIONS_2_SINCE, .done = on_release},
-        .request = request};
-    broker_survey_release(request->server->service, &call->query);
+    response->finalized_features_epoch = 1;
+    feature_list(response, "group.version", 1);
+    feature_list(response, "share.version", 1);
+    if (request->server->transaction_machines) feature_list(response, "transaction.version", 2);
 }
 
 // THE API
@@ -105,8 +87,8 @@ static void versions_handle(struct kafka_request *request) {
     for (size_t key = 0; !response->error_code && key < KAFKA_API_KEYS; key++) {
         if (request->server->handlers[key]) handler_list(response, request->server->handlers[key]);
     }
-    if (request->header.api_version < FIRST_WITH_SOFTWARE) return kafka_request_answer(request);
-    features_answer(request);
+    if (request->header.api_version >= FIRST_WITH_SOFTWARE) features_list(request);
+    kafka_request_answer(request);
 }
 
 static const struct kafka_handler handler = {.api = &proto_kafka_api_versions_api,
