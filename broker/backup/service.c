@@ -285,10 +285,10 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
     struct rt_why *why = &request->why;
     if (self->is_stopped) return rt_why_set(why, RT_ECANCELED, "the broker stops");
     if (cluster_check(self->options.config, why)) return RT_EUNSUPPORTED;
-    if (self->options.storage->context.has_older_brokers)
-        return rt_why_set(why, RT_EUNSUPPORTED,
-                          "a backup needs Geminga 0.4 on all brokers, and an older one or Apache "
-                          "Pulsar is registered");
+    if (self->options.storage->context.has_apache_brokers)
+        return rt_why_set(
+            why, RT_EUNSUPPORTED,
+            "a backup needs Geminga on all brokers, and one of Apache Pulsar is registered");
     if (!request->key && key_renew(self, why)) return RT_EINVAL;
     if (backup_request_options(request, config, &self->key, &options)) return RT_EINVAL;
     if (self->run)

@@ -84,23 +84,23 @@ static void conflicts(struct broker_owners *owners, const char *id, const char *
 struct mix_notice {
     struct rt_task task;
     struct broker_shard *shard;
-    bool is_mixed, has_older;
+    bool is_mixed, has_apache;
 };
 
 static void mix_notice_run(struct rt_task *task) {
     struct mix_notice *notice = rt_container_of(task, struct mix_notice, task);
     notice->shard->storage.context.avoids_mirrors = notice->is_mixed;
-    notice->shard->storage.context.has_older_brokers = notice->has_older;
+    notice->shard->storage.context.has_apache_brokers = notice->has_apache;
     rt_free(notice);
 }
 
-static void mixed(struct broker_owners *owners, bool is_mixed, bool has_older) {
+static void mixed(struct broker_owners *owners, bool is_mixed, bool has_apache) {
     struct broker_node *node =
         rt_container_of(broker_owners_owner(owners), struct broker_node, owner);
     for (unsigned i = 0; i < node->part_count; i++) {
         struct mix_notice *notice = RT_NEW(struct mix_notice);
         *notice = (struct mix_notice){
-            .shard = &node->parts[i].shard, .is_mixed = is_mixed, .has_older = has_older};
+            .shard = &node->parts[i].shard, .is_mixed = is_mixed, .has_apache = has_apache};
         rt_task_init(&notice->task, mix_notice_run, "broker.mixed");
         rt_post(notice->shard->loop, &notice->task);
     }

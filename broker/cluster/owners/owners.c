@@ -313,27 +313,26 @@ static void on_rebound(struct broker_bundle_ranges *bounds,
     owned_rebound(rt_container_of(bounds, struct broker_owners, bounds), space);
 }
 
-// Apache's versions begin at 2.
-static bool is_older(const char *version) {
-    if (!version || version[0] != '0') return !version || version[0] != '1';
-    return version[1] == '.' && strtol(version + 2, NULL, 10) < 4;
+// Apache's versions begin at 2. A broker that names no version is taken for one of Apache's.
+static bool is_apache(const char *version) {
+    return !version || (version[0] != '0' && version[0] != '1');
 }
 
 // The two load managers have different names for a broker's version.
 static void releases_compare(struct broker_owners *owners) {
     const char *key = owners->peers.is_extensible ? "brokerVersion" : "brokerVersionString";
-    bool is_mixed = false, has_older = false;
+    bool is_mixed = false, has_apache = false;
     if (!owners->options.mixed || owners->is_stopping) return;
     for (const struct broker_peer *peer = owners->peers.items; peer; peer = peer->hh.next) {
         const char *version = json_string_value(json_object_get(peer->record, key));
         if (!peer->record || peer->is_former) continue;
         if (version && strcmp(version, owners->options.version) == 0) continue;
         is_mixed = true;
-        has_older |= is_older(version);
+        has_apache |= is_apache(version);
     }
-    if (is_mixed != owners->is_mixed || has_older != owners->has_older)
-        owners->options.mixed(owners, is_mixed, has_older);
-    owners->has_older = has_older;
+    if (is_mixed != owners->is_mixed || has_apache != owners->has_apache)
+        owners->options.mixed(owners, is_mixed, has_apache);
+    owners->has_apache = has_apache;
     owners->is_mixed = is_mixed;
 }
 

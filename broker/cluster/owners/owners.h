@@ -49,8 +49,8 @@ struct broker_owners_options {
     // once. May be NULL.
     void (*conflicts)(struct broker_owners *owners, const char *id, const char *manager);
     // Whether a broker of another release, or of Apache Pulsar, is registered has changed; or
-    // whether one of these is Apache's or from before 0.4 (`has_older`). May be NULL.
-    void (*mixed)(struct broker_owners *owners, bool is_mixed, bool has_older);
+    // whether one of these is Apache's (`has_apache`). May be NULL.
+    void (*mixed)(struct broker_owners *owners, bool is_mixed, bool has_apache);
     struct broker_owners_owner *owner;
 };
 struct broker_owners_owner {

@@ -64,7 +64,7 @@ struct broker_owners {
     unsigned referrals;  // of clients to other brokers meanwhile
     bool has_conflict;   // with another load manager, which was told
     bool is_mixed;       // a broker of another release is registered, which was told
-    bool has_older;      // see broker_owners_options.mixed
+    bool has_apache;     // see broker_owners_options.mixed
     // With an ownership table:
     const struct owned_ways *ways;  // NULL: there is none
     struct broker_owners_table table;

@@ -132,8 +132,8 @@ static void pages_create(struct topic_call *self) {
     uint64_t random = rt_random_below(rt_loop_random(site->topics->loop), INT32_MAX);
     size_t size_max =
         meta_records_size_max(site->topics->storage->context.records, rt_bytes_of(self->log_path));
-    bool has_older = site->topics->storage->context.has_older_brokers;
-    broker_record_build(&all, has_older ? 0 : (size_t)site->config->page_ledgers, size_max,
+    bool has_apache = site->topics->storage->context.has_apache_brokers;
+    broker_record_build(&all, has_apache ? 0 : (size_t)site->config->page_ledgers, size_max,
                         broker_page_id(0, (uint32_t)random), self->call.arena, &self->built);
     page_create(&self->call.steps, RT_OK);
 }

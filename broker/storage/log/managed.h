@@ -55,7 +55,7 @@ struct managed_context {
     // A broker that may not know mirrors could take a topic over, so none is begun: appends wait
     // while the record is uncertain (managed_mirror.c).
     bool avoids_mirrors;
-    bool has_older_brokers;  // a broker that reads no frame above assumed_frame_size is registered
+    bool has_apache_brokers;  // one is registered, and reads no frame above assumed_frame_size
 };
 
 struct managed_events {

@@ -67,7 +67,7 @@ size_t managed_ledger_payload_max(const struct managed_ledger *ledger) {
     if (!context->registry) return SIZE_MAX;
     size_t assumed = context->assumed_frame_size ? context->assumed_frame_size : PROTO_BK_FRAME_MAX;
     size_t frame = bookie_registry_frame_size_max(context->registry, assumed);
-    if (context->has_older_brokers && frame > assumed) frame = assumed;
+    if (context->has_apache_brokers && frame > assumed) frame = assumed;
     return frame > ADD_OVERHEAD ? frame - ADD_OVERHEAD : 0;
 }
 

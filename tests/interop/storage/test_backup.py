@@ -94,7 +94,7 @@ class OnRequest(BackupCase):
 
     def test_a_backup_is_refused_while_a_broker_of_apache_is_registered(self):
         def is_refused():
-            return self.ask("POST", "/admin/v2/backups", {})[1]["reason"].startswith("a backup needs Geminga 0.4")
+            return self.ask("POST", "/admin/v2/backups", {})[1]["reason"].startswith("a backup needs Geminga on")
         meta = KazooClient(self.server.meta)
         meta.start()
         try:

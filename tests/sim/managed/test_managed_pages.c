@@ -174,9 +174,9 @@ static size_t unpacked_count(void) {
 Test(managed_pages, a_probe_that_a_summary_answers_unpacks_no_spans) {
     enum { PAGES = 11, PAGE_ENTRIES = PAGE * ENTRIES };
     begin();
-    user.context.has_older_brokers = true;
+    user.context.has_apache_brokers = true;
     ledgers_add(PAGES * PAGE + 2);
-    user.context.has_older_brokers = false;
+    user.context.has_apache_brokers = false;
     cr_assert_eq(user_change(&user, times_note), RT_OK);
     user_pass_ms(&user, 100);
     reload();
@@ -197,12 +197,12 @@ Test(managed_pages, a_probe_that_a_summary_answers_unpacks_no_spans) {
     end();
 }
 
-Test(managed_pages, no_page_is_made_while_an_older_broker_runs) {
+Test(managed_pages, no_page_is_made_while_a_broker_of_apache_runs) {
     begin();
-    user.context.has_older_brokers = true;
+    user.context.has_apache_brokers = true;
     ledgers_add(4 * PAGE);
     cr_expect(is_in_pulsars_format());
-    user.context.has_older_brokers = false;
+    user.context.has_apache_brokers = false;
     cr_assert_eq(user_change(&user, nothing), RT_OK);
     cr_expect_eq(page_count(), 3);
     end();
@@ -405,10 +405,10 @@ enum mishap { REFUSAL, LOST_REPLY, TAKEOVER, LATE_TAKEOVER, MISHAPS };
 static void page_due_make(void) {
     begin();
     ledgers_add(3 * PAGE);
-    user.context.has_older_brokers = true;
+    user.context.has_apache_brokers = true;
     ledgers_add(PAGE);
     cr_assert_eq(user_ack(&user, 1, (PAGE + 1) * ENTRIES + 1), RT_OK);
-    user.context.has_older_brokers = false;
+    user.context.has_apache_brokers = false;
 }
 
 // Another broker takes the topic while the former owner's call is on its way. That call arrives

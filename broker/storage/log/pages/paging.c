@@ -83,7 +83,7 @@ static bool page_add(struct managed_op *op, struct managed_draft *draft) {
     if (!count) return false;
     if (!work->directory.count)
         rt_log_info("managed",
-                    "begins to list ledgers in pages, which older brokers cannot read topic=%s",
+                    "begins to list ledgers in pages, which Apache's brokers cannot read topic=%s",
                     draft->owner->name);
     struct broker_page *pages = directory_copy(draft);
     pages[work->directory.count++] = page_make(draft, draft->ledgers, count);
@@ -101,7 +101,7 @@ static void on_paged(struct managed_op *op, rt_err err) {
 }
 
 struct managed_op *managed_paging_begin(struct managed_ledger *ledger) {
-    if (!ledger->is_page_due || ledger->context->has_older_brokers || ledger->is_closing ||
+    if (!ledger->is_page_due || ledger->context->has_apache_brokers || ledger->is_closing ||
         ledger->is_terminating)
         return NULL;
     struct managed_pages *self = managed_pages_need(ledger);
