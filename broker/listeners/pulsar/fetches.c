@@ -114,8 +114,7 @@ static rt_err range_of(const struct proto_pulsar_subscribe *request,
     return is_fetch ? broker_fetch_range_decode(request->metadata[0].value, range) : RT_EPROTO;
 }
 
-// The fetch has no `user`, so it is never passed on to a third broker. `range` NULL: it starts at
-// a message index.
+// The fetch has no `user`, so it is never passed on to a third broker.
 static void fetch_create(struct broker_conn *conn, const struct proto_pulsar_subscribe *request,
                          const struct broker_fetch_range *range) {
     struct conn_fetch *self = RT_NEW(struct conn_fetch);
@@ -133,24 +132,19 @@ static void fetch_create(struct broker_conn *conn, const struct proto_pulsar_sub
     HASH_ADD(hh, conn->fetches, id, sizeof(self->id), self);
     broker_principal_charge(&conn->principal, sizeof(*self));
     broker_conn_send(conn, &answer);
-    if (!range)
-        return on_fetched(&self->fetch,
-                          &(struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
-                                                   "A fetch cannot start at a message index"});
     self->fetch.range = *range;
     broker_fetch_start(conn->server->service, &self->fetch);
 }
 
 bool conn_fetch_start(struct broker_conn *conn, const struct proto_pulsar_subscribe *request) {
     struct broker_fetch_range range;
-    rt_err err = range_of(request, &range);
-    if (err && err != RT_EUNSUPPORTED) return false;
+    if (range_of(request, &range)) return false;
     if (fetch_find(conn, request->consumer_id))
         broker_conn_error(conn, request->request_id, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                           "The fetch is already present on the connection");
     else if (conn_allowance_admits(conn, sizeof(struct conn_fetch), request->request_id,
                                    PROTO_PULSAR_ERR_TOO_MANY_REQUESTS))
-        fetch_create(conn, request, err ? NULL : &range);
+        fetch_create(conn, request, &range);
     return true;
 }
 

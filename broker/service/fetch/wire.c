@@ -19,7 +19,6 @@ enum { VERSION = 1, RANGE_SIZE = 51, RANGE_TEXT_SIZE = RANGE_SIZE / 3 * 4 };
 enum { COMPACTED = 1, UNCOMMITTED = 2, RANGE_FLAGS = 3 };
 // 2 and 16, which earlier releases may set, are ignored.
 enum { AT_END = 1, OUT_OF_RANGE = 4, REFUSED = 8, SUMMARY_FLAGS = 31 };
-enum { START_AT_INDEX = 3 };
 static_assert(BROKER_FETCH_EARLIEST == 0 && BROKER_FETCH_LATEST == 1 && BROKER_FETCH_AFTER == 2,
               "these numbers are sent");
 
@@ -52,8 +51,7 @@ void broker_fetch_range_encode(const struct broker_fetch_range *range, struct rt
 static rt_err range_read(struct rt_bytes bytes, struct broker_fetch_range *range) {
     struct rt_reader r = rt_reader_over(bytes);
     uint8_t version = rt_read_u8(&r), start = rt_read_u8(&r), flags = rt_read_u8(&r);
-    if (version != VERSION || start > START_AT_INDEX || flags > RANGE_FLAGS) return RT_EPROTO;
-    if (start == START_AT_INDEX) return RT_EUNSUPPORTED;
+    if (version != VERSION || start > BROKER_FETCH_AFTER || flags > RANGE_FLAGS) return RT_EPROTO;
     *range = (struct broker_fetch_range){.start = (enum broker_fetch_start)start,
                                          .after = position_read(&r),
                                          .reads_compacted = flags & COMPACTED,

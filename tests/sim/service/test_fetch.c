@@ -88,10 +88,6 @@ Test(sim_fetch, takes_many_small_entries_from_memory_in_few_turns) {
 Test(sim_fetch, refuses_what_it_cannot_read) {
     BEGIN(KEEPS_ALL);
     publish("a");
-    // The start at a message index, which a broker of 0.3 may send.
-    unsigned at_index = BROKER_FETCH_AFTER + 1;
-    expect_refusal(fetch_there(RANGE(.start = (enum broker_fetch_start)at_index)),
-                   BROKER_REASON_NOT_ALLOWED);
     const struct fetching *got = fetch_here(AFTER(((struct proto_ml_position){1000, 0})));
     cr_assert(got->is_refused && got->fetch.is_out_of_range);
     static const char *const names[] = {"missing", "a/b"};

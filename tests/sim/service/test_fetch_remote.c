@@ -365,8 +365,8 @@ Test(sim_fetch_remote, a_range_has_these_bytes) {
         cr_assert(broker_fetch_range_decode(rt_buf_bytes(&text), &read));
         text.data[at] = (uint8_t)golden[at];
     }
-    text.data[2] = 'M';  // the start at a message index
-    cr_assert_eq(broker_fetch_range_decode(rt_buf_bytes(&text), &read), RT_EUNSUPPORTED);
+    text.data[2] = 'M';  // the first unknown start
+    cr_assert_eq(broker_fetch_range_decode(rt_buf_bytes(&text), &read), RT_EPROTO);
     rt_buf_fini(&text);
 }
 
