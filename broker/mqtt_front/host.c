@@ -31,7 +31,6 @@ struct mqtt_host {
     struct mqtt_host_web web;
     struct broker_user_mirror users;
     struct broker_remote_call users_call;
-    unsigned refusals;  // of that call, by brokers that have given the rules
     struct rt_task step, *closed;
 };
 
@@ -41,16 +40,11 @@ static bool knows_users(const struct mqtt_host *host) {
     return *broker_tables_generation(broker_auth_tables(host->auth)) > 0;
 }
 
-// Brokers of 0.3 give the rules, and refuse this call as if they were starting.
 static void on_users(struct broker_remote_call *call, const struct broker_refusal *refusal,
                      struct rt_bytes answer) {
-    enum { PATIENCE = 4 };
     struct mqtt_host *host = rt_container_of(call, struct mqtt_host, users_call);
     if (!refusal) return broker_user_mirror_answer(&host->users, RT_OK, NULL, answer);
-    host->refusals += host->loops[0].mirrors[0].has_rules && !knows_users(host);
-    const bool is_final = host->refusals >= PATIENCE && !knows_users(host);
-    broker_user_mirror_answer(&host->users, is_final ? RT_EACCESS : RT_EUNREACHABLE, refusal->why,
-                              answer);
+    broker_user_mirror_answer(&host->users, RT_EUNREACHABLE, refusal->why, answer);
 }
 
 static void users_ask(struct broker_user_mirror *users, const char *question) {

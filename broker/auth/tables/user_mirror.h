@@ -36,7 +36,7 @@ struct broker_user_mirror {
 };
 // Takes the place of broker_tables_start.
 void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tables *tables);
-// RT_EACCESS: the brokers are of a release without users, or refuse this server; without an earlier
+// RT_EACCESS: the brokers are Apache's, or refuse this server; without an earlier
 // copy there are no users then. `why` explains an error.
 void broker_user_mirror_answer(struct broker_user_mirror *self, rt_err err, const char *why,
                                struct rt_bytes answer);

@@ -43,7 +43,6 @@ static struct rt_writer event_begin(struct mqtt_peers *peers, enum mqtt_shard_ev
 }
 
 void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp) {
-    if (!peer->peers->keeps_stamps) return;
     struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_STAMP, peer->number);
     mqtt_link_stamp_write(&w, stamp);
 }
@@ -161,7 +160,7 @@ static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
     uint32_t age_ms = rt_read_be32(r);
     mqtt_link_connect_read(r, &connect);
     connect.age_ms = age_ms;
-    connect.is_repeated = rt_reader_left(r) && rt_read_u8(r);  // a front of 0.3 does not say
+    connect.is_repeated = rt_read_u8(r);
     mqtt_link_login_read(r, &connect.device);
     if (rt_reader_failed(r) || !belongs_here(peer->peers, &connect.device)) return false;
     peer->peers->events->connect(peer->peers->context, peer, id_of(peer), &connect);
@@ -172,8 +171,7 @@ static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_device_facts device;
     mqtt_link_device_read(r, &device);
     peer->used_credit = rt_read_be32(r);
-    struct mqtt_stamp stamp = {0};
-    if (peer->peers->keeps_stamps) stamp = mqtt_link_stamp_read(r);
+    const struct mqtt_stamp stamp = mqtt_link_stamp_read(r);
     mqtt_link_login_read(r, &device);
     if (rt_reader_failed(r) || !belongs_here(peer->peers, &device)) return false;
     peer->takes_requests = true;

@@ -15,7 +15,6 @@ struct mqtt_peers {
     void *context;
     uint64_t front;
     uint32_t shard, shard_count;
-    bool keeps_stamps;  // an older front does not know that event
 
     struct broker_frames out;
     struct mqtt_peer *items;  // uthash by number

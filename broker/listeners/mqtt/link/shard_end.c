@@ -73,7 +73,6 @@ static struct downlink *link_new(struct mqtt_shard_end *end, const struct mqtt_l
                                       .front = call->front,
                                       .shard = shard,
                                       .shard_count = end->shard_count};
-    link->peers.keeps_stamps = call->piece.size && call->piece.data[0] & MQTT_LINK_KEEPS_STAMPS;
     rt_list_init(&link->peers.waiting);
     broker_stream_server_open(&end->links, &link->peers.stream, call->front, end->loop, &ops);
     return link;

@@ -60,7 +60,7 @@ bool mqtt_link_terms_read(struct rt_bytes bytes, struct mqtt_link_terms *terms) 
     struct rt_reader r = rt_reader_over(bytes);
     terms->shard_count = number_read(&r, 1, MQTT_LINK_SHARDS_MAX);
     terms->piece_max = number_read(&r, 1, BROKER_STREAM_FRAGMENT_MAX);
-    terms->checks_permissions = rt_reader_left(&r) && rt_read_u8(&r) & 1;
+    terms->checks_permissions = rt_read_u8(&r) & 1;
     return !rt_reader_failed(&r);
 }
 
@@ -87,7 +87,7 @@ void mqtt_link_login_write(struct rt_writer *w, const struct mqtt_device_facts *
 }
 
 void mqtt_link_login_read(struct rt_reader *r, struct mqtt_device_facts *device) {
-    device->password_id = rt_reader_left(r) ? rt_read_be64(r) : 0;
+    device->password_id = rt_read_be64(r);
 }
 
 void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device) {

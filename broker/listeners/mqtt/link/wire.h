@@ -7,7 +7,7 @@
 
 enum {
     MQTT_LINK_VERSION = 1,
-    MQTT_LINK_KEEPS_STAMPS = 0x01,  // a bit of the first byte in the piece of OPEN
+    MQTT_LINK_KEEPS_STAMPS = 0x01,  // always in the first byte of the piece of OPEN: 0.4 reads it
     MQTT_LINK_SHARDS_MAX = 1024,
     MQTT_LINK_BATCH_MAX = 512 << 20,  // twice the largest packet of MQTT
     MQTT_LINK_CREDIT = 256 << 10,     // for the deliveries to one connection
@@ -33,7 +33,7 @@ rt_err mqtt_link_call_read(struct rt_bytes bytes, struct mqtt_link_call *call);
 // The answer to OPEN.
 struct mqtt_link_terms {
     uint32_t shard_count, piece_max;
-    bool checks_permissions;  // not in release 0.3
+    bool checks_permissions;
 };
 void mqtt_link_terms_write(struct rt_writer *w, const struct mqtt_link_terms *terms);
 bool mqtt_link_terms_read(struct rt_bytes bytes, struct mqtt_link_terms *terms);
@@ -62,8 +62,7 @@ void mqtt_link_event_write(struct rt_writer *w, unsigned type, uint64_t connecti
 void mqtt_link_stamp_write(struct rt_writer *w, struct mqtt_stamp stamp);
 struct mqtt_stamp mqtt_link_stamp_read(struct rt_reader *r);
 
-// CONNECT and claims end with the device's `password_id`, which release 0.3 neither writes nor
-// reads.
+// CONNECT and claims end with the device's `password_id`.
 void mqtt_link_login_write(struct rt_writer *w, const struct mqtt_device_facts *device);
 void mqtt_link_login_read(struct rt_reader *r, struct mqtt_device_facts *device);
 // Without `password_id`.

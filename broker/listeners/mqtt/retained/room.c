@@ -187,12 +187,8 @@ static void question_answered(struct broker_remote_call *call, const struct brok
     struct rt_reader r = rt_reader_over(answer);
     bool has_room = rt_read_u8(&r);
     uint64_t allowance = rt_read_varint(&r);
-    if (refusal && refusal->reason == BROKER_REASON_NOT_ALLOWED) {
-        has_room = true;  // an older broker has no limit, and does not know the question
-        allowance = allowance_from(self->space, limit_of(self->space));
-    } else if (refusal || rt_reader_failed(&r)) {
+    if (refusal || rt_reader_failed(&r))
         return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
-    }
     *allowance_for(self->space, self->placement) = allowance;
     if (!has_room)
         lack_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED, "retained message was refused");
