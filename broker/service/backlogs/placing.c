@@ -144,11 +144,10 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
     self->properties[3] =
         property_if(ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_DEFAULT].property, "0");
     self->properties[4] = property_if(false, BROKER_QUEUE_STREAM_PROPERTY, "");
-    // Release 0.3 knows no streams, and would delete by Kafka's default retention. An adopted topic
-    // keeps its own value.
+    // A stream that 0.4 has made has an endless retention of this kind, which ends with it.
     self->properties[5] = self->properties[4];
-    if (id ? self->limits.size && !is_used : broker_topic_is_stream(topic) && !is_adopted(topic))
-        self->properties[5] = property_if(id, BROKER_LOG_SOURCE_RETENTION, "-1");
+    if (!id && broker_topic_is_stream(topic) && !is_adopted(topic))
+        self->properties[5] = property_if(false, BROKER_LOG_SOURCE_RETENTION, "");
     self->properties[6] = property_if(backlog_topic_is_of_queues(topic), FORMER_PROPERTY, "true");
     self->properties[7] = property_if(id, BROKER_WIDE_PRIORITY_PROPERTY, wide_value(self));
     self->properties[8] = property_if(false, BACKLOG_END_PROPERTY, "");
@@ -276,7 +275,7 @@ static void placing_step(struct backlog_placing *self, rt_err err) {
     if (self->source.size &&
         property_change(self, BROKER_QUEUE_SOURCE_PROPERTY, rt_buf_bytes(&self->source)))
         return;
-    // Release 0.3 neither sets nor removes this one.
+    // A queue that 0.3 has made lacks this one.
     if (property_change(self, BROKER_WIDE_PRIORITY_PROPERTY, rt_bytes_of(wide_value(self)))) return;
     if (self->limits.size) return placing_end(self, RT_OK);
     if (!self->subscription) return subscription_create(self);

@@ -299,10 +299,11 @@ class Keeping(TopicCase):
         self.admin("PUT", "/unload")
         self.await_count(entries - 10)
 
-    def test_its_topic_tells_release_0_3_to_keep_everything_until_it_is_deleted(self):
+    def test_the_endless_retention_that_0_4_has_stored_ends_with_the_stream(self):
         key = "kafka.source.retention.ms"
         self.amqp.declare(self.queue, STREAM)
-        self.assertEqual(self.admin("GET", "/properties").get(key), "-1")
+        self.assertNotIn(key, self.admin("GET", "/properties"))
+        self.admin("PUT", "/properties", {key: "-1"})
         self.admin("PUT", "/subscription/other")
         self.amqp.call("queue.delete", queue=self.queue)
         wait_until("the topic is an ordinary one", lambda: key not in self.admin("GET", "/properties"))

@@ -132,7 +132,7 @@ static void arguments_read(const struct request *request, struct amqp_call *call
     if (strstr(request->route->pattern, "/topic-permissions")) argument_set(call, "topics", "true");
 }
 
-// A vhost is created through the admin API, where an older broker takes no token as a password.
+// The header may be passed on to a broker of Apache Pulsar, which takes no token as a password.
 static const char *authorization_of(const struct request *request,
                                     const struct broker_identity *identity) {
     const struct rt_bytes token = identity->data;

@@ -17,7 +17,7 @@ void amqp_reader_apply(struct amqp_queue_consumer *consumer,
     consumer->serial = consume->serial;
     consumer->terms = consume->consume;
     consumer->terms.is_exclusive = false;  // RabbitMQ ignores it, too.
-    if (!consumer->terms.is_of_stream)     // Release 0.3 has taken the stream for a queue.
+    if (!consumer->terms.is_of_stream)     // The request has no start.
         return amqp_asker_answer(amqp_asker_of(consumer->attachment, consume->serial),
                                  AMQP_QUEUE_FAILED);
     consumer->role = AMQP_ROLE_APPLICANT;
