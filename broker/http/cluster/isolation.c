@@ -293,7 +293,6 @@ static json_t *broker_describe(struct admin_call *call, json_t *record, const ch
     json_t *spaces = json_array(), *broker = json_object(), *policy;
     json_object_set_new(broker, "brokerName", json_string(id));
     json_object_set_new(broker, "primary", json_false());
-    json_object_set_new(broker, "isPrimary", json_false());  // the name of earlier releases
     json_object_set_new(broker, "namespaceRegex", spaces);
     json_object_foreach(record, name, policy) {
         const json_t *primary = json_object_get(policy, "primary");
@@ -302,9 +301,7 @@ static json_t *broker_describe(struct admin_call *call, json_t *record, const ch
         if (!is_primary && !list_matches(secondary, host) && !list_matches(secondary, id)) continue;
         json_array_extend(spaces, json_object_get(policy, "namespaces"));
         json_object_set_new(broker, "policyName", json_string(name));
-        if (!is_primary) continue;
-        json_object_set_new(broker, "primary", json_true());
-        json_object_set_new(broker, "isPrimary", json_true());
+        if (is_primary) json_object_set_new(broker, "primary", json_true());
     }
     return broker;
 }

@@ -132,7 +132,7 @@ class Clusters(AdminCase):
         self.assertEqual(self.check(200, "GET", "clusters/west/namespaceIsolationPolicies/p"), policy)
         self.check(412, "DELETE", "clusters/west")
         broker, = self.check(200, "GET", "clusters/west/namespaceIsolationPolicies/brokers")
-        self.assertEqual((broker["policyName"], broker["isPrimary"], broker["namespaceRegex"]),
+        self.assertEqual((broker["policyName"], broker["primary"], broker["namespaceRegex"]),
                          ("p", True, ["public/.*"]))
         self.assertEqual([broker["brokerName"]], self.check(200, "GET", "brokers"))
         self.assertEqual(self.check(200, "GET", "clusters/west/namespaceIsolationPolicies/brokers/b%3A1"),
