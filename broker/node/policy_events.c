@@ -59,7 +59,7 @@ struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
                                                        unsigned count,
                                                        const struct broker_config *config) {
     // Brokers that refuse each other cannot read a system topic, so the policies of single topics
-    // stay in the metadata. A standalone leaves them there too, where 0.3 looks for them.
+    // stay in the metadata. A standalone leaves them there too, where 0.4 looks for them.
     if (config->authenticates && !broker_has_shared_login(config)) return NULL;
     struct broker_policy_events *events =
         rt_alloc_zero(1, sizeof(*events) + count * sizeof(events->topics[0]));

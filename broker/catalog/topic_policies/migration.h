@@ -1,10 +1,11 @@
-// Moves the policies of single topics from the metadata into __change_events. Until 2026-12 this
-// broker stored them as records below /admin/topic-policies.
+// Moves the policies of single topics from records below /admin/topic-policies into
+// __change_events. Release 0.1 has stored such records, and brokers without a shared login still
+// do.
 //
-// A record stays where it is, so that earlier releases in the same cluster keep obeying it, and so
-// that one can go back. Once its policies are in __change_events, it gets the member
-// "movedAtVersion": the version of the record from then on. A record with another version was
-// changed by an earlier release: it counts again, and is moved again.
+// Once its policies are in __change_events, a record gets the member "movedAtVersion": its version
+// from then on. That tells a broker to read the events to their end. The next change of the
+// policies deletes the record. A record with another version was changed by a broker without a
+// shared login: it counts again, and is moved again.
 //
 //   record                          policies in force
 //   absent, or moved                those of __change_events
@@ -22,8 +23,6 @@
 
 // Whether a record of /admin/topic-policies with this version was moved.
 bool topic_policies_were_moved(struct rt_bytes record, int32_t version);
-// Marks a record that is about to be written over this version.
-void topic_policies_mark_moved(json_t *record, int32_t version);
 
 // Removes all policies from a record that was not moved.
 void topic_policies_clear(json_t *record);

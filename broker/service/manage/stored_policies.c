@@ -33,50 +33,26 @@ static void on_known(struct topic_policies_ask *ask, rt_err err) {
     state->next(&job->steps, err);
 }
 
-static void events_ask(struct stored_policies *state,
-                       void (*done)(struct topic_policies_ask *ask, rt_err err)) {
+static void events_ask(struct stored_policies *state) {
     const struct manage_job *job = state->job;
-    state->ask = (struct topic_policies_ask){.done = done,
+    state->ask = (struct topic_policies_ask){.done = on_known,
                                              .scope = state->is_global ? TOPIC_POLICIES_GLOBAL
                                                                        : TOPIC_POLICIES_LOCAL,
                                              .is_exact = state->was_moved};
     topic_policies_get(events_of(state), job->service->loop, &job->name, &state->ask);
 }
 
-// CHANGING. A record that was moved is kept equal to the events, for earlier releases in the
-// cluster.
+// CHANGING. A record that was moved is deleted after the first change, which outdates it.
 
-static bool mirror(struct broker_steps *steps, json_t *record) {
-    struct manage_job *job = manage_job_of(steps);
-    const struct stored_policies *state = state_of(job);
-    json_t *policies = NULL;
-    json_object_clear(record);
-    if (!rt_json_parse(rt_buf_bytes(&state->ask.record), &policies, NULL))
-        json_object_update(record, policies);
-    json_decref(policies);
-    topic_policies_mark_moved(record, steps->record.version);
-    return true;
-}
-
-static void on_mirrored(struct broker_steps *steps, rt_err err) {
-    struct manage_job *job = manage_job_of(steps);
-    struct stored_policies *state = state_of(job);
-    rt_buf_fini(&state->ask.record);
-    state->next(&job->steps, err == RT_ENOTFOUND ? RT_OK : err);
-}
-
-static void on_result(struct topic_policies_ask *ask, rt_err err) {
-    struct stored_policies *state = rt_container_of(ask, struct stored_policies, ask);
-    if (!err) return broker_steps_update(&state->job->steps, mirror, false, on_mirrored);
-    rt_buf_fini(&ask->record);
-    state->next(&state->job->steps, err);
+static void on_deleted(struct broker_steps *steps, rt_err err) {
+    state_of(manage_job_of(steps))->next(steps, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
 static void on_changed(struct topic_policies_change *change, rt_err err) {
     struct stored_policies *state = rt_container_of(change, struct stored_policies, change);
     struct manage_job *job = state->job;
     if (err || !state->was_moved) return state->next(&job->steps, err);
-    events_ask(state, on_result);
+    broker_steps_delete(&job->steps, on_deleted);
 }
 
 static void event_edit(struct topic_policies_change *change, json_t *policies) {
@@ -125,7 +101,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     else if (is_in_record)
         state->next(&job->steps, err);
     else
-        events_ask(state, on_known);
+        events_ask(state);
 }
 
 static void begin(struct manage_job *job, const struct stored_policies *wanted) {

@@ -77,13 +77,9 @@ class TopicPolicies(AdminCase):
             wait_until("the policies are moved", lambda name=name: b"movedAtVersion" in meta.get(f"{OLD}/{name}")[0])
         self.assertEqual(len(self.events("public/default")), 2)
         self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 1)
-        # A change reaches both places, so that an earlier release can take over again.
         self.check(204, "POST", "persistent/public/default/a/maxProducers", 5)
-        record, stat = meta.get(f"{OLD}/a")
-        self.assertEqual(json.loads(record), {"maxProducerPerTopic": 5, "movedAtVersion": stat.version})
-        # An earlier release changes the record, which then counts.
-        meta.set(f"{OLD}/a", json.dumps({**json.loads(record), "maxProducerPerTopic": 6}).encode())
-        self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 6)
+        self.assertIsNone(meta.exists(f"{OLD}/a"))
+        self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 5)
 
 
 class Global(unittest.TestCase):
