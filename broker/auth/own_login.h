@@ -23,7 +23,7 @@ static inline bool broker_has_shared_login(const struct broker_config *config) {
 }
 
 // Returns the secret that the broker shows. Empty: it has none, or it uses its plugin, which
-// brokers of Apache and of 0.3 know too. A standalone keeps the plugin for other clusters.
+// Apache's brokers know too. A standalone keeps the plugin for other clusters.
 static inline struct rt_bytes broker_own_secret(const struct broker_config *config) {
     const char *secrets = config->process.secrets;
     if (!secrets || (broker_has_client_plugin(config) && !config->process.own_address))

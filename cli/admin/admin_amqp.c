@@ -118,7 +118,6 @@ int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     return CLI_OK;
 }
 
-// A broker of 0.3 reports no items.
 static void items_print(const json_t *items, struct rt_buf *text) {
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *item = json_array_get(items, i);

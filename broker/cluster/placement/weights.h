@@ -9,7 +9,7 @@
 #define BROKER_LOAD_SETTLING_NS (UINT64_C(20) * 1000000000)  // that time
 #define BROKER_LOAD_SAMPLE_NS (UINT64_C(5) * 1000000000)
 
-// Our additions to load reports. Brokers of Apache and of release 0.3 neither write nor read them.
+// Our additions to load reports. Apache's brokers neither write nor read them.
 #define BROKER_LOAD_WORK_FIELD "gemingaWork"      // of a bundle
 #define BROKER_LOAD_CUTS_FIELD "gemingaCuts"      // of a bundle: [[hash, thousandths below], ...]
 #define BROKER_LOAD_PINNED_FIELD "gemingaPinned"  // of a broker

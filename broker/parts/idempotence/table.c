@@ -179,7 +179,7 @@ void broker_idempotents_replay(struct broker_idempotents *table,
 //   version, producer id, epoch, first offset of the transaction + 1, the two halves of its id
 //   for each batch, the newest first: first sequence, count, offset, timestamp + 1
 //
-// The version is 2 if the newest batch is a copy. Release 0.3 forgets such a producer.
+// The version is 2 if the newest batch is a copy.
 
 enum { SNAPSHOT_VERSION = 1, ELSEWHERE_VERSION = 2 };
 

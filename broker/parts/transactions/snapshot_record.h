@@ -31,7 +31,7 @@ rt_err broker_txn_snapshot_decode(struct rt_bytes bytes, struct rt_arena *arena,
                                   struct broker_txn_snapshot *snapshot);
 
 // THE HEAD of a snapshot with segments of our own (own_segments.h). It begins with a snapshot that
-// has no transactions and the position -1:-1. Apache's brokers and 0.3 read no further, so they
+// has no transactions and the position -1:-1. Apache's brokers read no further, so they
 // replay the whole log. Then follow the version 1 as a byte, `rest`, the number of digests as a
 // varint, and their halves in big-endian. A segment is a snapshot with the same position and an
 // empty topic name.

@@ -7,7 +7,7 @@
 // its tenant's memory is short, and keeps the topic from being deleted as unused.
 //
 // A TOPIC OF ANOTHER BROKER is read by that broker, with the same result, after it has checked the
-// user's credentials and permission. A broker of Apache Pulsar or of a release before 0.3 cannot do
+// user's credentials and permission. A broker of Apache Pulsar cannot do
 // that, and the fetch is refused with BROKER_REASON_NOT_ALLOWED.
 //
 // Loop: that of any service. `done` runs there, once, in a later turn.

@@ -55,7 +55,7 @@ struct broker_writer_options {
     // Results have the message index also if the topic is on another broker of this release.
     bool needs_index;
     // Instead: the topic exists, and gets offsets as for Kafka's clients. The index of a result is
-    // the message's offset. It has none if the owner is a broker of 0.3 or of Apache Pulsar.
+    // the message's offset. It has none if the owner is a broker of Apache Pulsar.
     bool needs_offsets;
     // `topic` is a partition, or has none, as with needs_offsets. So the writer of a loaded topic
     // also opens while the metadata service is away.

@@ -1,5 +1,5 @@
 // A move travels as a be64 offset, a byte with flags, and the subscription's name. The key of the
-// call, which release 0.3 ignores, is the be64 birth of the group.
+// call is the be64 birth of the group.
 #include "broker/service/mirrors/mirrors.h"
 
 #include "broker/names/restored_topics.h"

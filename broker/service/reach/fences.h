@@ -3,8 +3,8 @@
 // broker that the service is not down for all.
 //
 // An older fence proves nothing: auto-recovery leaves such fences on idle topics. So a fence counts
-// only on a replica that has first answered a probe without one. Bookies of Apache and of release
-// 0.3 answer every probe so, and their fences show only when they refuse an append.
+// only on a replica that has first answered a probe without one. Apache's bookies answer
+// every probe so, and their fences show only when they refuse an append.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_SERVICE_REACH_FENCES_H

@@ -108,7 +108,7 @@ static void run_end(struct metadata_survey_run *run) {
 
 static void question_ask(struct server *server, struct question *question, const char *word);
 
-// ZooKeeper and Geminga up to 0.3 log a warning for `hlth`. A server without a majority does not
+// ZooKeeper logs a warning for `hlth`. A server without a majority does not
 // tell its version.
 static bool may_know_hlth(const struct question *srvr) {
     const char *version = line_find(srvr, "Zookeeper version: ");

@@ -4,7 +4,7 @@
 //   {"name": "pulsar://a:6650,", "webUrl": "http://a:8080", "unreachable": ["b:8080"],
 //    "lacksBookies": false, "silentBookies": 0, "steppedAside": false, "beat": 17}
 //
-// `name` is that of rpc/brokers.h. Brokers of release 0.3 and Apache's have no such record.
+// `name` is that of rpc/brokers.h. Apache's brokers have no such record.
 // Reading the records is also the probe of the metadata service.
 //
 // Loop: the broker's first.

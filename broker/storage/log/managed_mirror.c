@@ -1,8 +1,8 @@
 // Copies of entries in the next ledger, while it is unknown whether the topic's record names it.
 //
 // A full ledger is replaced by writing the next one into the record. If the metadata service does
-// not answer, a broker that takes over the topic may find either record. Pulsar's brokers and those
-// of 0.3 recover only the ledger that is the last one in it. So each entry is appended to both
+// not answer, a broker that takes over the topic may find either record. Pulsar's brokers
+// recover only the ledger that is the last one in it. So each entry is appended to both
 // ledgers, and is acknowledged when both have it.
 //
 // The entry keeps its position in the current ledger. For that, the record marks the next ledger as

@@ -72,7 +72,7 @@ Test(managed_rules, an_outage_during_a_ledger_rollover_delays_and_loses_no_entry
     }
 }
 
-// Brokers of Pulsar and of 0.3 would find the entry in the next ledger, under another id.
+// Brokers of Pulsar would find the entry in the next ledger, under another id.
 Test(managed_rules, beside_other_releases_an_entry_waits_while_the_record_is_uncertain) {
     static const struct storage_fault ends[] = {{RT_OK, true}, {RT_EIO, false}, {RT_EIO, true}};
     for (unsigned i = 0; i < 3; i++) {

@@ -101,7 +101,6 @@ static void origin_read(struct rt_reader *r, struct amqp_publish_origin *origin)
     origin->is_relayed = true;
 }
 
-// Release 0.3 has only the first of these bits.
 enum { CONSUME_WAS_ACTIVE = 1, CONSUME_OF_STREAM = 2 };
 static_assert(BROKER_REPLAY_NEXT == 0 && BROKER_REPLAY_REACHED == 5, "these numbers are sent");
 
@@ -137,7 +136,7 @@ static void consume_read(struct rt_reader *r, struct amqp_consume *consume) {
 static void request_write(struct rt_writer *w, const struct amqp_queue_request *request) {
     enum amqp_request_kind kind = request->kind;
     rt_write_varint(w, kind);
-    // Release 0.3 ignores the serial of a settlement, and the consumer of a publish.
+    // A settlement has no serial and a publish no consumer, so these places hold other fields.
     rt_write_varint(w, kind == AMQP_REQUEST_SETTLE ? request->settle.failures : request->serial);
     rt_write_be64(w, kind == AMQP_REQUEST_PUBLISH ? request->publish.origin.identity
                                                   : request->consumer);

@@ -101,7 +101,7 @@ void amqp_jobs_answer(struct rt_list *jobs);
 void amqp_sweep_run(struct amqp_keeper *keeper);
 
 // announcing.c
-#define AMQP_SYNC_HANDLER "amqp.sync"  // A request is the namespace. Release 0.3 refuses it.
+#define AMQP_SYNC_HANDLER "amqp.sync"  // A request is the namespace.
 void amqp_announcing_init(struct amqp_keeper *keeper);
 // Begins a round for the unannounced jobs, unless one is under way.
 void amqp_announcing_run(struct amqp_keeper *keeper);

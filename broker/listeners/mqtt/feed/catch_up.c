@@ -1,4 +1,4 @@
-// A call is a reminder without a topic, which 0.3 answers at once. The digest of the rules (be32)
+// A call is a reminder without a topic. The digest of the rules (be32)
 // follows, and then the name and number of each retired partition.
 #include "broker/listeners/mqtt/feed/catch_up.h"
 
