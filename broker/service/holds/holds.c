@@ -176,8 +176,7 @@ static void hold_create(struct visit *visit) {
     uint64_t start = report->starts_at_position ? broker_ordinal_upto(spans, report->position)
                                                 : broker_ledger_list_last(spans);
     uint64_t ticket = broker_holds_ticket(visit->topic);
-    if (!report->uses_tickets || report->ticket == ticket)
-        return subscription_create(visit, report->name, start);
+    if (report->ticket == ticket) return subscription_create(visit, report->name, start);
     visit_answer(visit, (struct broker_hold_answer){.position = broker_position_of(spans, start),
                                                     .ticket = ticket});
 }

@@ -30,7 +30,6 @@ struct broker_hold_report {
     bool delays_end;  // a holder that is leaving does not count as such yet
     // A missing hold is created only with the partition's present ticket, which an answer has
     // given. Each leaving report ends that ticket, so a late report brings no hold back.
-    bool uses_tickets;  // false in 0.3
     uint64_t ticket;
     // At most one holder lists dependents, by ascending number. Unlisted ones whose number is below
     // `dependent_limit` are deleted, so a late report deletes no newer one.

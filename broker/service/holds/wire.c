@@ -5,7 +5,8 @@
 #include "broker/service/holds/holds.h"
 #include "proto/mqtt/names.h"
 
-enum { STARTS_AT_POSITION = 1, IS_LEAVING = 2, DELAYS_END = 4, USES_TICKETS = 8 };
+enum { STARTS_AT_POSITION = 1, IS_LEAVING = 2, DELAYS_END = 4 };
+enum { HAS_TICKET = 8 };  // always set: 0.4 reads the ticket only then
 enum { EXISTS = 1, IS_NEXT_SILENT = 2 };
 enum { NAME_PART_MAX = 2000 };  // bytes; two parts fit into the name of a subscription
 
@@ -42,8 +43,7 @@ void broker_hold_report_encode(const struct broker_hold_report *report, struct r
     struct rt_writer w = rt_writer_into(out);
     rt_write_u8(&w, (uint8_t)((report->starts_at_position ? STARTS_AT_POSITION : 0) |
                               (report->is_leaving ? IS_LEAVING : 0) |
-                              (report->delays_end ? DELAYS_END : 0) |
-                              (report->uses_tickets ? USES_TICKETS : 0)));
+                              (report->delays_end ? DELAYS_END : 0) | HAS_TICKET));
     name_part_write(&w, report->name);
     rt_write_varint(&w, report->holder);
     rt_write_varint(&w, report->holders);
@@ -55,7 +55,7 @@ void broker_hold_report_encode(const struct broker_hold_report *report, struct r
         rt_write_u8(&w, report->dependents[i].starts_at_end);
     }
     rt_write_varint(&w, report->dependent_limit);
-    if (report->uses_tickets) rt_write_varint(&w, report->ticket);
+    rt_write_varint(&w, report->ticket);
 }
 
 static void dependents_read(struct rt_reader *r, struct rt_arena *arena,
@@ -81,14 +81,13 @@ bool broker_hold_report_decode(struct rt_bytes bytes, struct rt_arena *arena,
     *report = (struct broker_hold_report){.starts_at_position = flags & STARTS_AT_POSITION,
                                           .is_leaving = flags & IS_LEAVING,
                                           .delays_end = flags & DELAYS_END,
-                                          .uses_tickets = flags & USES_TICKETS,
                                           .name = name_part_read(&r)};
     uint64_t holder = rt_read_varint(&r), holders = rt_read_varint(&r);
     report->holder = (uint32_t)holder;
     report->holders = (uint32_t)holders;
     report->position = position_read(&r);
     dependents_read(&r, arena, report);
-    if (report->uses_tickets) report->ticket = rt_read_varint(&r);
+    report->ticket = rt_read_varint(&r);
     return !rt_reader_failed(&r) && holder < holders && holders <= BROKER_HOLDERS_MAX &&
            broker_label_is_hold(report->name);
 }

@@ -163,7 +163,6 @@ static void report_encode(struct mqtt_tap *tap) {
                                         .starts_at_position = tap->report.starts_at_position,
                                         .is_leaving = tap->report.is_leaving,
                                         .delays_end = mqtt_shard_awaits_former_owner(feed->shard),
-                                        .uses_tickets = true,
                                         .ticket = tap->topic->number ? tap->report.ticket : 0};
     if (tap->has_position)
         report.position = (struct proto_ml_position){tap->floor.ledger, tap->floor.entry};
