@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the program of an earlier release from the history, for tests of downgrades: tools/build_release.sh COMMIT
+# Builds the program of an earlier release from the history, for tests of upgrades: tools/build_release.sh COMMIT
 # It becomes build/releases/COMMIT/geminga, without optimisation.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."

@@ -95,14 +95,10 @@ open_with_backups() {
     fi
 }
 
-# 0.3 opens what the program has written through all its protocols, up to a kill. It lacks the SCRAM user and
-# nothing else: 0.3 ignores every Deny, so it must not let in the users of a later release.
+# The last release opens what the program has written through all its protocols, up to a kill.
 downgrade() {
-    local missing
-    mkdir "$scratch/downgrade" && "$python" "$folder/protocols.py" write "$program" "$scratch/downgrade" || return 1
-    missing=$("$python" "$folder/protocols.py" check "$1" "$scratch/downgrade" | tail -n 1) || true
-    [[ -z $missing ]] || say "$missing"
-    [[ $missing == "SCRAM users: [] instead of ['billing']" ]] && say "all there but the SCRAM user"
+    mkdir "$scratch/downgrade" && "$python" "$folder/protocols.py" write "$program" "$scratch/downgrade" &&
+        "$python" "$folder/protocols.py" check "$1" "$scratch/downgrade"
 }
 
 # interfaces LIST: the script discards the server's log, so it gets a wrapper that keeps it.
@@ -126,8 +122,8 @@ check "data of 292d6dc4" open_by protocols "$folder/standalone-292d6dc4.tar.xz"
 check "data of 332329e19" open_with_backups "$folder/standalone-332329e19.tar.xz"
 check "standby of 332329e19" open_by standby4 "$folder/standby-332329e19.tar.xz"
 if $downgrades; then
-    tools/build_release.sh 292d6dc4
-    check "downgrade to 292d6dc4" downgrade "$PWD/build/releases/292d6dc4/geminga"
+    tools/build_release.sh 332329e19
+    check "downgrade to 332329e19" downgrade "$PWD/build/releases/332329e19/geminga"
 fi
 for list in "$folder"/interfaces-*.txt; do
     check "$(basename "$list" .txt)" interfaces "$list"

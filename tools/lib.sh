@@ -12,7 +12,6 @@ packages_build=(gcc libc6-dev ninja-build uthash-dev
     libssl-dev libcrypt-dev libjemalloc-dev libjansson-dev libcurl4-openssl-dev "${packages_protos[@]}")
 packages_test=(libcriterion-dev git openssl mold python3-venv curl nng-utils kcat mosquitto-clients amqp-tools)
 packages_interop=(libzookeeper-mt-dev g++ make haproxy libpaho-mqtt-dev)
-packages_interop+=(libjwt-dev)  # for wide/downgrade, which builds release 0.2
 packages_browser=(chromium)  # for wide/console_browser and wide/foreign_page
 packages_bench=(fio strace)
 packages_clang=(clang-22 lld-22 llvm-22 libclang-rt-22-dev)

@@ -36,7 +36,7 @@ from tests.interop.support.protocol_clients import CLIENTS, AmqpClient, Message,
 from tests.interop.support.servers import ROOT, free_ports, program
 from tests.interop.support.tiers import Tiers
 
-FORMER = "292d6dc4"
+FORMER = "332329e19"
 PORTS = {"pulsar": 6651, "kafka": 9092, "mqtt": 8883, "amqp": 5671}  # of the balancers, where day_clients.py connects
 SPACE, PROBE = "public/default", "public/default/probe"
 ADMIN, APPLICATION, STRANGER = (token({"sub": role}) for role in ("root", "application", "stranger"))
@@ -171,12 +171,9 @@ def await_flow(reader="live"):
 
 def roll(cluster, clients, hold_s, downgrades):
     begin, servers = time.time(), cluster.upgrade_order()
-    for index, server in enumerate(reversed(servers) if downgrades else servers):
+    for server in reversed(servers) if downgrades else servers:
         print(time.strftime("%T"), "restarting", server.name, flush=True)
         cluster.restart(server)
-        if downgrades and index == 0:  # the one precaution of the manual that concerns these clients
-            clients.stop("publish", "live", routes=["kafka"])
-            clients.start("publish", "live", routes=["kafka"])
         await_flow()
         if server in cluster.brokers:
             check_grants(server)
