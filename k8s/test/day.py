@@ -40,6 +40,7 @@ from scenarios import check_restored, delete_claims
 
 CLIENTS = ("exec", sys.executable, str(HERE / "day_clients.py"))
 FORMER_ROUTES = ("pulsar", "pulsar-proxy")
+FORMER_COMMIT = "332329e19"  # also in k8s/test/run
 FORMER_TOPICS = 10
 OUTAGE_S = 70  # longer than a ledger stays open (values/day.yaml)
 MOST_BROKERS = 5
@@ -161,7 +162,7 @@ def wait_for_all_tiers() -> None:
 
 
 def change(*values: str, **objects: object) -> None:
-    """As the manual does it. So the values of the chart 0.2, with its defaults, stay all day."""
+    """As the manual does it. So the values of the chart 0.4, with its defaults, stay all day."""
     cluster("helm", "upgrade", "pulsar", CHART, "--reuse-values", *(f"--set={value}" for value in values),
             *(f"--set-json={name}={json.dumps(value)}" for name, value in objects.items()))
     make_certificates("default", FOLDER)
@@ -207,10 +208,10 @@ def check_no_crash() -> None:
 # PHASES
 
 def install() -> None:
-    """Chart and image of 0.2, with TLS, tokens and an object store; Pulsar's clients begin their backlogs"""
+    """Chart and image of 0.4, with TLS, tokens and an object store; Pulsar's clients begin their backlogs"""
     define_kinds()
     day_store.start()
-    chart = former_chart(FOLDER)
+    chart = former_chart(FOLDER, FORMER_COMMIT)
     files = (chart.parent / "test/values/test-cluster.yaml", chart.parent / "examples/tls-and-tokens.yaml",
              HERE / "values/day.yaml")
     cluster("helm", "upgrade", "--install", "pulsar", str(chart), *SETTINGS, "--set=defaultPulsarImageTag=former",
@@ -225,8 +226,7 @@ def install() -> None:
     prepare(FORMER_ROUTES)
     former_backlog("write")
     check_flow()
-    # 0.2 never offloads the only ledger of a topic that has moved. The upgraded brokers have to.
-    wait_until("0.2 has offloaded a ledger",
+    wait_until("0.4 has offloaded a ledger",
                lambda: any(has_offloaded(f"backlog-former-{i}") for i in range(FORMER_TOPICS)))
 
 
@@ -243,13 +243,13 @@ def listeners() -> None:
     """Kafka, MQTT with fronts, AMQP and the keeper are turned on, and the other clients begin"""
     change("broker.kafka.enabled=true", "broker.mqtt.enabled=true", "broker.amqp.enabled=true", "keeper.enabled=true",
            "components.mqtt_front=true", "tls.mqtt_front.enabled=true", "mqtt_front.resources.requests.cpu=50m",
-           broker={"configData": {"geminga.orphanSweepIntervalSeconds": "30"}})  # not in day.yaml: 0.2 lacks the key
+           broker={"configData": {"geminga.orphanSweepIntervalSeconds": "30"}})
     expect("the pods behind pulsar-proxy", field("service/pulsar-proxy", ".spec.selector.component"), "proxy")
     prepare(ROUTES)
 
 
 def before() -> None:
-    """The backlogs are read, except one that 0.2 has written; the resources are measured at rest"""
+    """The backlogs are read, except one that 0.4 has written; the resources are measured at rest"""
     read_everything()
     time.sleep(REST_S)
     usage = day_usage.measure("before")
@@ -332,7 +332,7 @@ def after() -> None:
 
 
 def former() -> None:
-    """The last backlog of 0.2 is read"""
+    """The last backlog of 0.4 is read"""
     former_backlog("read")
 
 

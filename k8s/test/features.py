@@ -41,9 +41,9 @@ def helm_upgrade(namespace: str, *words: str, chart: str = CHART) -> str:
     return cluster("helm", "upgrade", "--install", "pulsar", chart, "-n", namespace, *SETTINGS, *words)
 
 
-def former_chart(folder: Path) -> Path:
-    """Unpacks the chart of release 0.2, with its examples beside it."""
-    archive = subprocess.run(["git", "archive", WITHOUT_PROXIES, "k8s"], cwd=HERE.parent.parent,
+def former_chart(folder: Path, commit: str) -> Path:
+    """Unpacks the chart of an earlier release, with its examples beside it."""
+    archive = subprocess.run(["git", "archive", commit, "k8s"], cwd=HERE.parent.parent,
                              stdout=subprocess.PIPE, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     return folder / "k8s/chart"
@@ -336,11 +336,11 @@ def store(_: Release) -> None:
 def former(_: Release) -> None:
     """A release of the chart without proxies is upgraded, and its service NAME-proxy always has a pod"""
     with new_namespace("former") as namespace, tempfile.TemporaryDirectory() as folder:
-        helm_upgrade(namespace, *ONE_NODE, *WAIT, chart=str(former_chart(Path(folder))))
+        helm_upgrade(namespace, *ONE_NODE, *WAIT, chart=str(former_chart(Path(folder), WITHOUT_PROXIES)))
         address = field("service/pulsar-proxy", ".spec.clusterIP", namespace)
         with backlog(url=broker_url(namespace)):
             for component in ("broker", "proxy"):
-                helm_upgrade(namespace, "--reuse-values", *WAIT)
+                helm_upgrade(namespace, *ONE_NODE, *WAIT)
                 expect("its address", field("service/pulsar-proxy", ".spec.clusterIP", namespace), address)
                 expect("its pods", field("service/pulsar-proxy", ".spec.selector.component", namespace), component)
                 run_in_toolset(namespace, "geminga", "produce", "t", "-m", "hello", "--url", "pulsar://pulsar-proxy:6650")

@@ -110,7 +110,6 @@ spec:
           {{- if or $hasTls $placesBrokers }}
           env:
             {{- $hasTls | trim | nindent 12 }}
-            {{- /* The keeper of 0.3 would refuse these as flags. */}}
             {{- if $placesBrokers }}
             {{- $brokers := dict "root" . "tier" .Values.broker }}
             - {name: GEMINGA_BROKER_PODS, value: {{ include "geminga.selector" $brokers | replace ": " "=" | replace "\n" "," | quote }}}

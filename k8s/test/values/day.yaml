@@ -1,4 +1,4 @@
-# For k8s/test/day.py: what takes hours in production takes a minute. The chart 0.2 has to accept these values, too.
+# For k8s/test/day.py: what takes hours in production takes a minute. The chart 0.4 has to accept these values, too.
 zookeeper:
   configData: {snapCount: "1000"}
 bookkeeper:
