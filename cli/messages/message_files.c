@@ -25,10 +25,9 @@ static rt_err line_read(FILE *file, struct rt_buf *line) {
     return c == EOF && !line->size ? RT_ENOTFOUND : RT_OK;
 }
 
-// Returns the line without a byte order mark and white space in front, as editors may leave them.
+// Returns the line without white space in front.
 static struct rt_bytes line_trimmed(const struct rt_buf *line) {
-    struct rt_bytes text = rt_buf_bytes(line), mark = RT_BYTES_LITERAL("\xef\xbb\xbf");
-    if (rt_bytes_starts_with(text, mark)) text = rt_bytes_skip(text, mark.size);
+    struct rt_bytes text = rt_buf_bytes(line);
     while (text.size && (text.data[0] == ' ' || text.data[0] == '\t' || text.data[0] == '\r'))
         text = rt_bytes_skip(text, 1);
     return text;
@@ -41,6 +40,8 @@ static rt_err message_read(struct message_files *files, FILE *file, uint64_t *li
     do {
         err = line_read(file, &files->line);
         ++*line_number;
+        if (!err && rt_text_decode(&files->line, NULL))
+            return rt_why_set(why, RT_EINVAL, "the file is not text; save it as UTF-8");
     } while (!err && !line_trimmed(&files->line).size);
     if (err == RT_ETOOBIG) return rt_why_set(why, err, "longer than %d MiB", LINE_MIB_MAX);
     if (err) return rt_why_set(why, err, "cannot be read");

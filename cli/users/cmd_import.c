@@ -31,12 +31,8 @@ static bool htpasswd_import(struct users_import *import) {
         char *line = rt_arena_text(&import->arena, RT_BYTES(left.data, size));
         const char *where = rt_arena_print(&import->arena, "%s:%zu", import->source, number);
         left = rt_bytes_skip(left, size + 1);
-        bool has_nul = strlen(line) < size;
         line += strspn(line, " \t\r");
-        if (has_nul)
-            users_import_leave_out(import, where, "the line has a NUL byte");
-        else if (line[0] && line[0] != '#')
-            htpasswd_line_take(import, where, line, seen);
+        if (line[0] && line[0] != '#') htpasswd_line_take(import, where, line, seen);
     }
     json_decref(seen);
     return true;

@@ -120,8 +120,6 @@ static void load_text(struct rt_config_loading *loading, const char *path, struc
 void rt_config_load_file(struct rt_config_loading *loading) {
     const char *path = loading->source->file;
     struct rt_buf text = {0};
-    unsigned line = 0;
-    const char *problem = NULL;
     struct rt_why why = {{0}};
     if (rt_config_read_file(path, &text, &why)) {
         // Both `why` and the report put the path in front.
@@ -129,14 +127,7 @@ void rt_config_load_file(struct rt_config_loading *loading) {
         rt_config_say(loading->report, CONFIG_ERROR, path, "%s",
                       reason.size ? (const char *)reason.data : "cannot be read");
     } else {
-        rt_err err = rt_properties_check_text(rt_buf_bytes(&text), &line, &problem);
-        if (err) {
-            char where[WHERE_SIZE];
-            snprintf(where, sizeof(where), "%s:%u", path, line);
-            rt_config_say(loading->report, CONFIG_ERROR, where, "the line %s", problem);
-        } else {
-            load_text(loading, path, rt_buf_bytes(&text));
-        }
+        load_text(loading, path, rt_buf_bytes(&text));
     }
     rt_buf_fini(&text);
 }

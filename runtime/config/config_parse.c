@@ -34,23 +34,6 @@ void rt_properties_fini(struct rt_properties *properties) {
     rt_buf_fini(&properties->value);
 }
 
-rt_err rt_properties_check_text(struct rt_bytes text, unsigned *line, const char **problem) {
-    const uint8_t *nul = text.size ? memchr(text.data, '\0', text.size) : NULL;
-    size_t good = rt_utf8_valid_size(text);
-    if (!nul && good == text.size) return RT_OK;
-    *problem = "is not valid UTF-8";
-    if (nul && (size_t)(nul - text.data) <= good) {
-        good = (size_t)(nul - text.data);
-        *problem = "has a NUL byte";
-    }
-    *line = 1;
-    for (size_t i = 0; i < good; i++) {
-        bool cr_alone = text.data[i] == '\r' && text.data[i + 1] != '\n';
-        if (text.data[i] == '\n' || cr_alone) (*line)++;
-    }
-    return RT_EPROTO;
-}
-
 // Removes one natural line from the input and returns it without its end and leading blanks.
 static struct rt_bytes natural_line(struct rt_properties *p) {
     size_t size = 0;

@@ -19,9 +19,6 @@ void rt_properties_fini(struct rt_properties *properties);
 // Reads the next key and value, NUL-terminated. RT_ENOTFOUND: end of the text. RT_EPROTO: `error`
 // says what is wrong with the entry, and the next call continues after it.
 rt_err rt_properties_next(struct rt_properties *properties);
-// Rejects text that contains NUL bytes or is not UTF-8; every other text can be parsed. Sets `line`
-// and `problem` on failure.
-rt_err rt_properties_check_text(struct rt_bytes text, unsigned *line, const char **problem);
 // Appends a value with the escapes of the properties format.
 void rt_properties_escape(struct rt_bytes value, struct rt_buf *out);
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <iconv.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,69 +13,59 @@ enum { PIECE_SIZE = 64 << 10 };
 
 // DECODING
 
-static bool is_surrogate(uint32_t unit, uint32_t first) {
-    return unit >= first && unit < first + 0x400;
-}
+#define UTF8_MARK RT_BYTES_LITERAL("\xef\xbb\xbf")
 
-static bool utf16_convert(struct rt_bytes units, bool is_big_endian, struct rt_buf *out) {
-    struct rt_reader r = rt_reader_over(units);
-    while (rt_reader_left(&r)) {
-        uint8_t character[RT_UTF8_SIZE_MAX];
-        uint32_t code = is_big_endian ? rt_read_be16(&r) : rt_read_le16(&r);
-        if (code == 0 || is_surrogate(code, 0xdc00)) return false;  // UTF-32 has such zeroes
-        if (is_surrogate(code, 0xd800)) {
-            uint32_t low = is_big_endian ? rt_read_be16(&r) : rt_read_le16(&r);
-            if (!is_surrogate(low, 0xdc00)) return false;
-            code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-        }
-        rt_buf_append(out, RT_BYTES(character, rt_utf8_encode(code, character)));
-    }
-    return true;
-}
-
-static bool has_mark(struct rt_bytes bytes) {
-    return rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xef\xbb\xbf")) ||
-           rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xff\xfe")) ||
-           rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xfe\xff")) ||
-           rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\0\0\xfe\xff"));
-}
-
-// Without a mark, UTF-16 is recognized by its first two characters, if they are ASCII.
-static bool begins_as_utf16(struct rt_bytes bytes, size_t zero_at) {
-    if (bytes.size < 4 || bytes.size % 2) return false;
-    for (size_t i = 0; i < 4; i++) {
-        uint8_t byte = bytes.data[i];
-        if (i % 2 == zero_at ? byte != 0 : byte < '\t' || byte > '~') return false;
-    }
-    return true;
+static bool is_utf16(struct rt_bytes bytes) {
+    return rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xff\xfe")) ||
+           rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xfe\xff"));
 }
 
 bool rt_text_is_marked(struct rt_bytes bytes) {
-    return has_mark(bytes) || begins_as_utf16(bytes, 0) || begins_as_utf16(bytes, 1);
+    return is_utf16(bytes) || rt_bytes_starts_with(bytes, UTF8_MARK);
+}
+
+// Leaves room for a NUL. iconv takes the byte order of UTF-16 from the mark, and drops the mark.
+static bool convert(struct rt_bytes text, struct rt_buf *out) {
+    size_t room = is_utf16(text) ? text.size / 2 * 3 : text.size;
+    iconv_t converter = iconv_open("UTF-8", is_utf16(text) ? "UTF-16" : "UTF-8");
+    if (rt_bytes_starts_with(text, UTF8_MARK)) text = rt_bytes_skip(text, UTF8_MARK.size);
+    rt_buf_reserve(out, room + 1);
+    if ((intptr_t)converter == -1) return false;
+    char *from = (char *)text.data, *to = (char *)out->data;
+    bool is_converted = iconv(converter, &from, &text.size, &to, &room) == 0;
+    iconv_close(converter);
+    out->size = (size_t)(to - (char *)out->data);
+    return is_converted;
+}
+
+// The number of the line in which the first `size` bytes of a terminated text end.
+static unsigned line_at(const uint8_t *text, size_t size) {
+    unsigned line = 1;
+    for (size_t i = 0; i < size; i++)
+        line += text[i] == '\n' || (text[i] == '\r' && text[i + 1] != '\n');
+    return line;
 }
 
 rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why) {
-    struct rt_bytes given = rt_buf_bytes(text);
-    size_t at = has_mark(given) ? 3 : 0, size = 0;  // A mark has three bytes in UTF-8.
-    if (rt_text_is_marked(given) && given.data[0] != 0xef) {
-        struct rt_buf converted = {0};
-        if (!utf16_convert(given, given.data[0] == 0xfe || given.data[0] == 0, &converted)) {
-            rt_buf_fini(&converted);
-            return rt_why_set(why, RT_EINVAL,
-                              "the text is damaged UTF-16, or UTF-32; save it as UTF-8");
-        }
-        rt_buf_fini(text);
-        *text = converted;
+    struct rt_buf out = {0};
+    bool is_converted = convert(rt_buf_bytes(text), &out);
+    out.data[out.size] = '\0';
+    // No text has a NUL, while UTF-32 and unmarked UTF-16 are full of them. glibc's iconv passes
+    // codes beyond Unicode.
+    size_t good = rt_utf8_valid_size(rt_bytes_of((const char *)out.data)), size = 0;
+    if (!is_converted || good < out.size) {
+        unsigned line = line_at(out.data, good);
+        rt_buf_fini(&out);
+        return rt_why_set(why, RT_EINVAL, "line %u of the file is not text; save it as UTF-8",
+                          line);
     }
-    if (!at && text->size && !memchr(text->data, '\r', text->size)) at = size = text->size;
-    for (; at < text->size; at++) {
-        bool ends_line =
-            text->data[at] == '\r' && at + 1 < text->size && text->data[at + 1] == '\n';
-        if (!ends_line) text->data[size++] = text->data[at];
+    for (size_t at = 0; at < out.size; at++) {
+        if (out.data[at] != '\r' || out.data[at + 1] != '\n') out.data[size++] = out.data[at];
     }
-    text->size = size;
-    rt_buf_reserve(text, 1);
-    text->data[size] = '\0';
+    out.size = size;
+    out.data[size] = '\0';
+    rt_buf_fini(text);
+    *text = out;
     return RT_OK;
 }
 

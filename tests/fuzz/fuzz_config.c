@@ -85,12 +85,8 @@ static void check_flags(const char *text) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rt_bytes text = {data, size};
-    unsigned line = 0;
-    const char *problem = NULL;
-    if (rt_properties_check_text(text, &line, &problem)) {
-        assert(line >= 1 && line <= size && problem);
-        return 0;
-    }
+    // rt_text_decode() refuses such a file before it reaches the parser.
+    if (rt_utf8_valid_size(text) < size || (size && memchr(data, 0, size))) return 0;
     struct rt_properties p;
     rt_properties_init(&p, text);
     unsigned before = 0;

@@ -19,7 +19,7 @@ static void properties_try(struct rt_bytes text, struct rt_arena *arena) {
     struct rt_why why;
     struct rt_buf encoded = {0};
     struct rt_writer w = rt_writer_into(&encoded);
-    json_t *body = amqp_object_parse(amqp_text_to_utf8(text, arena), &why);
+    json_t *body = amqp_object_parse(text, &why);
     struct amqp_members members = {.object = body, .arena = arena};
     const struct proto_amqp_properties properties = amqp_members_properties(&members, "properties");
     table_check(properties.headers, arena);

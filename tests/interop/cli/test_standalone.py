@@ -396,8 +396,8 @@ class Configuration(Case):
                  ("loops=1\nmemory=1M", ":2: error: memory=1M is out of range: 16MiB to 1TiB"),
                  ("logLevel=loud\n", "logLevel=loud is not one of: debug, info, warn, error"),
                  ("entryFilterNames=own\n", ":1: error: entryFilterNames=own is not supported: "),
-                 (b"loops=1\n\0\n", ":2: error: the line has a NUL byte"),
-                 (b"a=\xff\n", ":1: error: the line is not valid UTF-8"),
+                 (b"loops=1\n\0\n", ": error: line 2 of the file is not text; save it as UTF-8"),
+                 (b"a=\xff\n", ": error: line 1 of the file is not text; save it as UTF-8"),
                  ("logFile=\\u12\n", ":1: error: \\u needs four hexadecimal digits"))
         for content, message in cases:
             with self.subTest(message):

@@ -20,7 +20,7 @@ from tests.interop.support.certificates import Certificates
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
 
 PASSWORD = 'root\'s "pass,word:ü'
-ENCODINGS = ("utf-8", "utf-8-sig", "utf-16", "utf-16-be")
+ENCODINGS = ("utf-8", "utf-8-sig", "utf-16")
 
 
 def sha(password):
@@ -243,7 +243,7 @@ class Users(unittest.TestCase):
         messages = [json.loads(line) for line in exported.splitlines()]
         self.assertEqual([message["content"] for message in messages[:-1]], ["one", "twö"] * len(ENCODINGS))
         self.assertIn(base64.b64encode((self.folder / "lines").read_bytes()).decode(), str(messages[-1]))
-        self.assertIn("9 messages", self.run_words(f"produce copy --json -f {self.save('export', exported)}"))
+        self.assertIn("7 messages", self.run_words(f"produce copy --json -f {self.save('export', exported)}"))
         schema = self.save("schema", json.dumps({"type": "STRING", "schema": "", "properties": {}}, indent=1))
         self.run_words(f"admin schemas upload typed -f {schema}")
 

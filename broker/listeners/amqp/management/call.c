@@ -8,6 +8,7 @@
 #include "broker/listeners/amqp/management/values.h"
 #include "broker/types/admin_reply.h"
 #include "runtime/json/size.h"
+#include "runtime/text_file.h"
 
 enum { ROLE_CALLS_MAX = 256, BODIES_BYTES_MAX = 2 * AMQP_CALL_BODY_BYTES_MAX };
 enum { JSON_VALUE_BYTES = 100, SMALL_BODY_BYTES = 64 << 10 };
@@ -189,10 +190,19 @@ struct rt_bytes amqp_call_exchange(const struct amqp_call *call, const char *arg
 // The parser has each string twice while it reads it.
 struct rt_bytes amqp_call_admit_json(struct amqp_call *call, size_t values_max) {
     struct rt_charge *charge = &call->body_charge;
-    const struct rt_bytes text = amqp_text_to_utf8(call->text, &call->arena);
+    struct rt_bytes text = call->text;
+    struct rt_why why = {{0}};
+    if (rt_text_is_marked(text)) {  // the body is a file, as PowerShell saves it
+        struct rt_buf copy = {0};
+        rt_buf_append(&copy, text);
+        if (!rt_text_decode(&copy, &why)) text = rt_arena_copy(&call->arena, rt_buf_bytes(&copy));
+        rt_buf_fini(&copy);
+    }
     size_t values = rt_json_count_values(text);
     size_t bytes = call->arena.used_bytes + 2 * text.size + values * JSON_VALUE_BYTES;
-    if (values > values_max)
+    if (why.text[0])
+        amqp_call_refuse(call, 400, "%s", why.text);
+    else if (values > values_max)
         amqp_call_refuse(call, 400, "the body has more than %zu JSON values", values_max);
     else if (bytes > SMALL_BODY_BYTES && !rt_charge_try_set(charge, charge->budget, bytes))
         amqp_call_refuse(

@@ -3,23 +3,12 @@
 #include <math.h>
 
 #include "proto/amqp/tables.h"
-#include "runtime/text_file.h"
 #include "runtime/utf8.h"
 
 // A table has to fit into a frame of the usual size, together with the other properties.
 enum { TABLE_BYTES_MAX = 120 << 10 };
 
 // PARSING
-
-// Damaged text stays as it is, and the parser refuses it.
-struct rt_bytes amqp_text_to_utf8(struct rt_bytes text, struct rt_arena *arena) {
-    struct rt_buf copy = {0};
-    if (!rt_text_is_marked(text)) return text;
-    rt_buf_append(&copy, text);
-    if (!rt_text_decode(&copy, NULL)) text = rt_arena_copy(arena, rt_buf_bytes(&copy));
-    rt_buf_fini(&copy);
-    return text;
-}
 
 json_t *amqp_object_parse(struct rt_bytes text, struct rt_why *why) {
     json_error_t error;

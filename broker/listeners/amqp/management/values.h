@@ -7,9 +7,6 @@
 #include "runtime/arena.h"
 #include "runtime/json/json.h"
 
-// Accepts UTF-8, and UTF-16 with a byte order mark, as PowerShell writes it. The result has no
-// mark.
-struct rt_bytes amqp_text_to_utf8(struct rt_bytes text, struct rt_arena *arena);
 // Returns NULL and sets `why` unless the text is one JSON object in UTF-8.
 json_t *amqp_object_parse(struct rt_bytes text, struct rt_why *why);
 

@@ -277,8 +277,8 @@ Test(runtime_config, nul_bytes_and_invalid_utf8_are_errors_with_a_line_number) {
     struct loaded nul = load_bytes("a=1\nb=\0\n", 8);
     struct loaded broken = load_file("a=1\r\nb=2\rc=\xff\n");
     cr_assert(nul.err && broken.err);
-    cr_assert(says(&nul, ":2: error: the line has a NUL byte"));
-    cr_assert(says(&broken, ":3: error: the line is not valid UTF-8"));
+    cr_assert(says(&nul, "error: line 2 of the file is not text; save it as UTF-8"));
+    cr_assert(says(&broken, "error: line 3 of the file is not text; save it as UTF-8"));
     loaded_fini(&nul);
     loaded_fini(&broken);
 }
