@@ -124,6 +124,7 @@ DOORS = {
     "zstd*.h": ("runtime/codec.c", "runtime/compression/framing.c"),
     "jemalloc/*": ("runtime/*", "cli/*"),
     "jansson*.h": ("runtime/json/*", "broker/*", "cli/*", "k8s/keeper/*", "tests/*"),
+    "expat.h": ("broker/storage/objects/xml.c",),
     "yaml.h": ("cli/apply/document.c",),
     "curl/*": ("runtime/real/fetch_*",),
     "roaring/*": ("broker/*",),

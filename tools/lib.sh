@@ -8,7 +8,7 @@ source tools/toolchain.sh
 packages_protos=(libprotobuf-dev golang-github-gogo-googleapis-dev)
 # Debian's gcc brings binutils. The compiler of the build is that of tools/toolchain.sh.
 packages_build=(gcc libc6-dev ninja-build uthash-dev
-    libnng-dev librocksdb-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libyaml-dev
+    libnng-dev librocksdb-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libyaml-dev libexpat1-dev
     libssl-dev libcrypt-dev libjemalloc-dev libjansson-dev libcurl4-openssl-dev "${packages_protos[@]}")
 packages_test=(libcriterion-dev git openssl mold python3-venv curl nng-utils kcat mosquitto-clients amqp-tools)
 packages_interop=(libzookeeper-mt-dev g++ make haproxy libpaho-mqtt-dev)

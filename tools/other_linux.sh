@@ -17,6 +17,7 @@ libssl-dev            openssl/ssl.h        openssl-devel    libopenssl-devel   o
 libcrypt-dev          crypt.h              libxcrypt-devel  libxcrypt-devel    libxcrypt
 libjemalloc-dev       jemalloc/jemalloc.h  jemalloc-devel   jemalloc-devel     jemalloc
 libjansson-dev        jansson.h            jansson-devel    libjansson-devel   jansson
+libexpat1-dev         expat.h              expat-devel      libexpat-devel     expat
 libyaml-dev           yaml.h               libyaml-devel    libyaml-devel      libyaml
 libcurl4-openssl-dev  curl/curl.h          libcurl-devel    libcurl-devel      curl
 libprotobuf-dev       google/protobuf/descriptor.proto  protobuf-devel  protobuf-devel  protobuf

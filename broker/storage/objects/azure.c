@@ -259,7 +259,7 @@ static rt_err list_read(struct web_try *try) {
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &answer->arena);
     for (struct xml_leaf leaf; xml_next(&reader, &leaf);) leaf_read(answer, &leaf);
     if (try->request->verb == OBJECT_LIST_UPLOADS) uploads_keep(answer);
-    return web_page_check(try, &reader, xml_is(xml_root(&reader), "EnumerationResults"));
+    return web_page_check(try, &reader, xml_is(reader.root, "EnumerationResults"));
 }
 
 static rt_err azure_read(struct web_try *try, bool *again) {

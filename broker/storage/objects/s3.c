@@ -239,13 +239,12 @@ static bool is_error(struct web_try *try) {
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &try->arena);
     struct xml_leaf leaf;
     if (try->fetch.status / 100 != 2) return true;
-    return xml_next(&reader, &leaf) && xml_is(xml_root(&reader), "Error");
+    return xml_next(&reader, &leaf) && xml_is(reader.root, "Error");
 }
 
 static rt_err finish_read(struct web_try *try) {
     struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &try->arena);
-    for (struct xml_leaf leaf; xml_next(&reader, &leaf);) continue;
-    bool is_finished = xml_is(xml_root(&reader), "CompleteMultipartUploadResult");
+    bool is_finished = xml_is(reader.root, "CompleteMultipartUploadResult");
     return is_finished && !reader.failed ? RT_OK : incomplete(try);
 }
 
@@ -306,7 +305,7 @@ static rt_err list_read(struct web_try *try) {
                            : rt_arena_print(&answer->arena, "%s\n%s", listing.next,
                                             listing.next_upload ? listing.next_upload : "");
     }
-    bool is_named_list = rt_bytes_starts_with(xml_root(&reader), RT_BYTES_LITERAL("List"));
+    bool is_named_list = rt_bytes_starts_with(reader.root, RT_BYTES_LITERAL("List"));
     return web_page_check(try, &reader, listing.is_list || is_named_list);
 }
 

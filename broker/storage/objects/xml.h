@@ -1,5 +1,5 @@
-// Reads the XML answers of object stores: elements and their texts. No document types, and names
-// without their namespace. Pure.
+// Reads the XML answers of object stores with expat: elements and their texts, with names without
+// their namespace. Document types are refused, so no entity can be declared. Pure.
 //
 //   struct xml_reader reader = xml_reader_over(bytes, &arena);
 //   for (struct xml_leaf leaf; xml_next(&reader, &leaf);) ...
@@ -16,24 +16,18 @@ struct xml_leaf {
     struct rt_bytes name, parent;  // parent: empty for the outermost element
     unsigned group;                // number of the parent element within the document
     const char *text;              // decoded, NUL-terminated, in the arena
+    struct xml_leaf *next;
 };
 
 struct xml_reader {
-    const uint8_t *at, *end;
-    struct rt_arena *arena;
-    struct {
-        struct rt_bytes name;
-        unsigned number;
-        bool has_elements;
-        const uint8_t *text;  // what follows the start tag
-    } open[XML_DEPTH_MAX];
-    unsigned depth, count;
+    struct xml_leaf *next;
+    struct rt_bytes root;  // name of the outermost element
     bool failed;  // the text is not well-formed, or incomplete
 };
 
+// Parses the whole text. After a failure, the reader has the leaves that precede it.
 struct xml_reader xml_reader_over(struct rt_bytes text, struct rt_arena *arena);
-bool xml_next(struct xml_reader *reader, struct xml_leaf *leaf);  // false: the end, or a failure
-struct rt_bytes xml_root(const struct xml_reader *reader);  // name of the outermost element so far
+bool xml_next(struct xml_reader *reader, struct xml_leaf *leaf);  // false: the end
 bool xml_is(struct rt_bytes name, const char *wanted);
 
 // Appends the text with the characters escaped that XML reserves.
