@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "runtime/mem.h"
-#include "runtime/text/json_reader.h"
+#include "runtime/json/find.h"
 #include "runtime/text/suffix.h"
 
 enum client_auth_kind client_auth_kind_of(const char *plugin) {

@@ -8,7 +8,7 @@
 #include "runtime/http/http_client.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/form.h"
-#include "runtime/text/json_reader.h"
+#include "runtime/json/find.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 10000,

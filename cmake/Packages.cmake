@@ -30,5 +30,5 @@ set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION "Header and static library of the clien
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "libgeminga0 (= ${PROJECT_VERSION})")
 # Programs that link the static library need these, too.
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_RECOMMENDS
-    "liblz4-dev, libsnappy-dev, zlib1g-dev, libzstd-dev, libssl-dev")
+    "liblz4-dev, libsnappy-dev, zlib1g-dev, libzstd-dev, libssl-dev, libjansson-dev")
 include(CPack)

@@ -3,102 +3,57 @@
 #include <string.h>
 
 #include "bookie/client/racks.h"
-#include "runtime/text/json_reader.h"
+#include "runtime/json/json.h"
 
-struct reader {
-    struct rt_json_reader json;
-    struct bookie_rack *racks;
-    size_t count, room;
-    struct bookie_rack current;
-    const char *groups, *secondary;
-};
-
-// THE RECORD
+// THE RECORD: {"GROUP":{"BOOKIE":{"rack":"/r1", ...}, ...}, ...}
 
 // As in Pulsar, "r1" means "/r1" and "/" the default rack.
-static struct rt_bytes rack_normalize(struct reader *reader, struct rt_bytes rack) {
+static struct rt_bytes rack_normalize(struct rt_bytes rack, struct rt_arena *arena) {
     while (rack.size && rack.data[0] == ' ') rack = rt_bytes_skip(rack, 1);
     while (rack.size && rack.data[rack.size - 1] == ' ') rack.size--;
-    if (rack.size == 0 || (rack.size == 1 && rack.data[0] == '/')) return RT_BYTES(NULL, 0);
-    if (rack.data[0] == '/') return rack;
-    uint8_t *text = rt_arena_zero(reader->json.arena, rack.size + 1, 1);
-    text[0] = '/';
-    memcpy(text + 1, rack.data, rack.size);
-    return RT_BYTES(text, rack.size + 1);
-}
-
-static bool info_member(struct rt_json_reader *json, struct rt_bytes name) {
-    struct reader *reader = rt_container_of(json, struct reader, json);
-    struct rt_bytes rack;
-    if (!rt_bytes_equal(name, RT_BYTES_LITERAL("rack")) || rt_json_peek(json) != '"')
-        return rt_json_skip_value(json);
-    if (!rt_json_read_string(json, &rack)) return false;
-    reader->current.rack = rack_normalize(reader, rack);
-    return true;
-}
-
-static bool bookie_member(struct rt_json_reader *json, struct rt_bytes name) {
-    struct reader *reader = rt_container_of(json, struct reader, json);
-    reader->current.bookie = name;
-    reader->current.rack = RT_BYTES(NULL, 0);
-    if (!rt_json_read_object(json, info_member)) return false;
-    if (reader->count == reader->room) {
-        size_t room = reader->room ? 2 * reader->room : 16;
-        struct bookie_rack *racks = rt_arena_zero(reader->json.arena, room, sizeof(*racks));
-        if (reader->count) memcpy(racks, reader->racks, reader->count * sizeof(*racks));
-        reader->racks = racks;
-        reader->room = room;
-    }
-    reader->racks[reader->count++] = reader->current;
-    return true;
-}
-
-static bool group_member(struct rt_json_reader *json, struct rt_bytes name) {
-    struct reader *reader = rt_container_of(json, struct reader, json);
-    reader->current.group = name;
-    return rt_json_read_object(json, bookie_member);
+    if (rack.size && rack.data[0] == '/') rack = rt_bytes_skip(rack, 1);
+    if (rack.size == 0) return RT_BYTES(NULL, 0);
+    return rt_bytes_of(rt_arena_print(arena, "/%.*s", (int)rack.size, (const char *)rack.data));
 }
 
 rt_err bookie_racks_decode(struct rt_bytes json, struct rt_arena *arena, struct bookie_rack **racks,
                            size_t *count) {
-    struct reader reader = {.json = {json, arena}};
-    *racks = NULL;
-    *count = 0;
-    if (rt_json_peek(&reader.json) < 0) return RT_OK;
-    if (!rt_json_read_object(&reader.json, group_member) || rt_json_peek(&reader.json) >= 0)
-        return RT_ECORRUPT;
-    *racks = reader.racks;
-    *count = reader.count;
-    return RT_OK;
+    json_t *record = NULL, *bookies, *info;
+    const char *group, *bookie;
+    size_t total = 0, at = 0;
+    bool is_valid = !json.size || (!rt_json_parse(json, &record, NULL) && json_is_object(record));
+    json_object_foreach(record, group, bookies) total += json_object_size(bookies);
+    struct bookie_rack *list = rt_arena_zero(arena, total + 1, sizeof(*list));
+    json_object_foreach(record, group, bookies) {
+        if (!json_is_object(bookies)) is_valid = false;
+        json_object_foreach(bookies, bookie, info) {
+            if (!json_is_object(info)) is_valid = false;
+            list[at++] = (struct bookie_rack){
+                .group = rt_bytes_of(rt_arena_text(arena, rt_bytes_of(group))),
+                .bookie = rt_bytes_of(rt_arena_text(arena, rt_bytes_of(bookie))),
+                .rack = rack_normalize(rt_bytes_of(rt_json_text_of(info, "rack")), arena)};
+        }
+    }
+    json_decref(record);
+    *racks = is_valid ? list : NULL;
+    *count = is_valid ? total : 0;
+    return is_valid ? RT_OK : RT_ECORRUPT;
 }
 
 // ISOLATION GROUPS: {"policyClass":"...","properties":{"isolationBookieGroups":"a,b", ...}}
 
-static bool property_member(struct rt_json_reader *json, struct rt_bytes name) {
-    struct reader *reader = rt_container_of(json, struct reader, json);
-    bool is_primary = rt_bytes_equal(name, RT_BYTES_LITERAL("isolationBookieGroups"));
-    bool is_secondary = rt_bytes_equal(name, RT_BYTES_LITERAL("secondaryIsolationBookieGroups"));
-    struct rt_bytes text;
-    if ((!is_primary && !is_secondary) || rt_json_peek(json) != '"')
-        return rt_json_skip_value(json);
-    if (!rt_json_read_string(json, &text)) return false;
-    if (!text.size || rt_bytes_equal(text, RT_BYTES_LITERAL("*"))) return true;  // any bookie
-    *(is_primary ? &reader->groups : &reader->secondary) = rt_arena_text(reader->json.arena, text);
-    return true;
-}
-
-static bool config_member(struct rt_json_reader *json, struct rt_bytes name) {
-    bool has_groups =
-        rt_bytes_equal(name, RT_BYTES_LITERAL("properties")) && rt_json_peek(json) == '{';
-    return has_groups ? rt_json_read_object(json, property_member) : rt_json_skip_value(json);
+// NULL: any bookie.
+static const char *groups_of(const json_t *config, const char *name, struct rt_arena *arena) {
+    const char *text = rt_json_text_of(json_object_get(config, "properties"), name);
+    return text[0] && strcmp(text, "*") != 0 ? rt_arena_text(arena, rt_bytes_of(text)) : NULL;
 }
 
 rt_err bookie_isolation_decode(struct rt_bytes json, struct rt_arena *arena, const char **groups,
                                const char **secondary) {
-    struct reader reader = {.json = {json, arena}};
-    bool is_valid =
-        rt_json_read_object(&reader.json, config_member) && rt_json_peek(&reader.json) < 0;
-    *groups = is_valid ? reader.groups : NULL;
-    *secondary = is_valid ? reader.secondary : NULL;
+    json_t *config;
+    bool is_valid = !rt_json_parse(json, &config, NULL) && json_is_object(config);
+    *groups = groups_of(config, "isolationBookieGroups", arena);
+    *secondary = groups_of(config, "secondaryIsolationBookieGroups", arena);
+    json_decref(config);
     return is_valid ? RT_OK : RT_ECORRUPT;
 }

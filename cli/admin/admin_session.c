@@ -10,6 +10,7 @@
 #include "runtime/arena.h"
 #include "runtime/real/real.h"
 #include "runtime/terminal.h"
+#include "runtime/json/write.h"
 
 // ADDRESSES
 
@@ -290,44 +291,15 @@ void admin_session_move(struct admin_session *session, const char *url) {
 
 // OUTPUT
 
-static void indent(unsigned depth) {
-    printf("\n%*s", 2 * (int)depth, "");
-}
-
-static void json_show(const json_t *value, unsigned depth) {
-    const char *key;
-    const json_t *item;
-    size_t i = 0;
-    if (json_is_object(value)) {
-        printf("{");
-        json_object_foreach((json_t *)value, key, item) {
-            if (i++) printf(",");
-            indent(depth + 1);
-            json_t *name = json_string(key);
-            json_dumpf(name, stdout, JSON_ENCODE_ANY);
-            json_decref(name);
-            printf(" : ");
-            json_show(item, depth + 1);
-        }
-        if (i) indent(depth);
-        printf(i ? "}" : " }");
-    } else if (json_is_array(value)) {
-        printf("[ ");
-        json_array_foreach(value, i, item) {
-            if (i) printf(", ");
-            json_show(item, depth);
-        }
-        printf(json_array_size(value) ? " ]" : "]");
-    } else {
-        json_dumpf(value, stdout, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
-    }
-}
-
 void admin_value_print(const json_t *value) {
-    if (json_is_string(value))
+    struct rt_buf text = {0};
+    if (json_is_string(value)) {
         rt_terminal_print_inline(stdout, rt_bytes_of(json_string_value(value)));
-    else
-        json_show(value, 0);
+    } else if (value) {
+        rt_json_print_indented(value, &text);
+        fwrite(text.data, 1, text.size, stdout);
+    }
+    rt_buf_fini(&text);
     printf("\n");
 }
 

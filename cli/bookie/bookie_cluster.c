@@ -81,13 +81,12 @@ static void member_print(const struct bookie_tool *tool, const struct member *me
                address->rpc[0] ? address->rpc : "-", address->http[0] ? address->http : "-");
         return;
     }
-    struct zk_json json;
-    zk_json_begin(&json);
-    zk_json_text(&json, "bookie", rt_bytes_of(member->id));
-    zk_json_text(&json, "state", rt_bytes_of(member->state));
-    zk_json_text(&json, "address", rt_bytes_of(address->rpc));
-    zk_json_text(&json, "http", rt_bytes_of(address->http));
-    zk_json_end(&json);
+    json_t *json = json_object();
+    rt_json_set_text(json, "bookie", rt_bytes_of(member->id));
+    rt_json_set_text(json, "state", rt_bytes_of(member->state));
+    rt_json_set_text(json, "address", rt_bytes_of(address->rpc));
+    rt_json_set_text(json, "http", rt_bytes_of(address->http));
+    zk_json_print(json);
 }
 
 static int run_list(struct bookie_tool *tool) {
@@ -105,12 +104,11 @@ static int run_list(struct bookie_tool *tool) {
 static void space_print(const struct bookie_tool *tool, const char *id, int64_t total,
                         int64_t free) {
     if (tool->flags.json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "bookie", rt_bytes_of(id));
-        zk_json_number(&json, "totalSpace", total);
-        zk_json_number(&json, "freeSpace", free);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "bookie", rt_bytes_of(id));
+        rt_json_set_number(json, "totalSpace", total);
+        rt_json_set_number(json, "freeSpace", free);
+        zk_json_print(json);
         return;
     }
     double gib = 1 << 30;

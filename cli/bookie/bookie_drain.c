@@ -27,15 +27,15 @@ struct call {
 // OUTPUT
 
 static void json_print(const struct drain *drain) {
-    struct zk_json json;
-    zk_json_begin(&json);
-    zk_json_text(&json, "bookie", rt_bytes_of(drain->bookie));
-    zk_json_text(&json, "state", rt_bytes_of(drain_state_name(drain->state)));
-    zk_json_truth(&json, "readOnly", drain->is_read_only);
-    zk_json_number(&json, "ledgers", (int64_t)drain->ledgers);
-    zk_json_number(&json, "bytes", (int64_t)drain->bytes);
-    if (drain->state == DRAIN_REFUSED) zk_json_text(&json, "reason", rt_bytes_of(drain->why.text));
-    zk_json_end(&json);
+    json_t *json = json_object();
+    rt_json_set_text(json, "bookie", rt_bytes_of(drain->bookie));
+    rt_json_set_text(json, "state", rt_bytes_of(drain_state_name(drain->state)));
+    rt_json_set_bool(json, "readOnly", drain->is_read_only);
+    rt_json_set_number(json, "ledgers", (int64_t)drain->ledgers);
+    rt_json_set_number(json, "bytes", (int64_t)drain->bytes);
+    if (drain->state == DRAIN_REFUSED)
+        rt_json_set_text(json, "reason", rt_bytes_of(drain->why.text));
+    zk_json_print(json);
 }
 
 static void state_print(const struct call *call) {

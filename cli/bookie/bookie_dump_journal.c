@@ -39,18 +39,17 @@ static const char *kind_name(enum bookie_record_kind kind) {
 }
 
 static void record_json(const struct bookie_record *record, size_t size, struct bookie_mark at) {
-    struct zk_json json;
-    zk_json_begin(&json);
-    zk_json_number(&json, "segment", (int64_t)at.segment);
-    zk_json_number(&json, "offset", (int64_t)at.offset);
-    zk_json_text(&json, "kind", rt_bytes_of(kind_name(record->kind)));
-    zk_json_number(&json, "ledgerId", record->ledger);
+    json_t *json = json_object();
+    rt_json_set_number(json, "segment", (int64_t)at.segment);
+    rt_json_set_number(json, "offset", (int64_t)at.offset);
+    rt_json_set_text(json, "kind", rt_bytes_of(kind_name(record->kind)));
+    rt_json_set_number(json, "ledgerId", record->ledger);
     if (record->kind == BOOKIE_RECORD_ENTRY) {
-        zk_json_number(&json, "entryId", record->entry);
-        zk_json_number(&json, "lastAddConfirmed", record->lac);
+        rt_json_set_number(json, "entryId", record->entry);
+        rt_json_set_number(json, "lastAddConfirmed", record->lac);
     }
-    zk_json_number(&json, "bytes", (int64_t)size);
-    zk_json_end(&json);
+    rt_json_set_number(json, "bytes", (int64_t)size);
+    zk_json_print(json);
 }
 
 static rt_err record_show(struct bookie_journal_view *view, struct rt_bytes bytes,

@@ -29,13 +29,12 @@ static void ledger_show(const struct bookie_tool *tool, int64_t ledger,
             printf("%" PRId64 "\n", ledger);
         return;
     }
-    struct zk_json json;
-    zk_json_begin(&json);
+    json_t *json = json_object();
     if (tool->flags.metadata)
-        ledger_print_json(ledger, metadata, &json);
+        ledger_print_json(ledger, metadata, json);
     else
-        zk_json_number(&json, "ledgerId", ledger);
-    zk_json_end(&json);
+        rt_json_set_number(json, "ledgerId", ledger);
+    zk_json_print(json);
 }
 
 // A ledger that was deleted after its name was read is skipped.
@@ -78,10 +77,9 @@ static int run_ledger(struct bookie_tool *tool) {
                       : bookie_tool_fail(tool, "there is no ledger %" PRId64 " in %s of %s", ledger,
                                          tool->config.root, tool->config.servers);
     if (tool->flags.json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        ledger_print_json(ledger, &metadata, &json);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        ledger_print_json(ledger, &metadata, json);
+        zk_json_print(json);
         return CLI_OK;
     }
     struct rt_buf text = {0};

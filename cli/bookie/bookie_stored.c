@@ -40,17 +40,16 @@ static void ledger_show(const struct bookie_tool *tool, const struct bookie_ledg
                ledger->key_size ? "" : "  no-key");
         return;
     }
-    struct zk_json json;
-    zk_json_begin(&json);
-    zk_json_number(&json, "ledgerId", ledger->id);
-    zk_json_number(&json, "lastEntryId", ledger->last_entry);
-    zk_json_number(&json, "entries", (int64_t)sum->entries);
-    zk_json_number(&json, "bytes", (int64_t)sum->bytes);
-    zk_json_number(&json, "extents", (int64_t)sum->extents);
-    zk_json_truth(&json, "fenced", ledger->fenced);
-    zk_json_truth(&json, "limbo", ledger->limbo);
-    zk_json_truth(&json, "hasMasterKey", ledger->key_size > 0);
-    zk_json_end(&json);
+    json_t *json = json_object();
+    rt_json_set_number(json, "ledgerId", ledger->id);
+    rt_json_set_number(json, "lastEntryId", ledger->last_entry);
+    rt_json_set_number(json, "entries", (int64_t)sum->entries);
+    rt_json_set_number(json, "bytes", (int64_t)sum->bytes);
+    rt_json_set_number(json, "extents", (int64_t)sum->extents);
+    rt_json_set_bool(json, "fenced", ledger->fenced);
+    rt_json_set_bool(json, "limbo", ledger->limbo);
+    rt_json_set_bool(json, "hasMasterKey", ledger->key_size > 0);
+    zk_json_print(json);
 }
 
 static rt_err record_show(const struct bookie_tool *tool, const struct bookie_view *view,
@@ -123,10 +122,9 @@ static void entry_show(const struct bookie_tool *tool, struct rt_bytes body) {
     if (tool->flags.raw) {
         fwrite(body.data, 1, body.size, stdout);
     } else if (tool->flags.json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        entry_print_json(body, &json);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        entry_print_json(body, json);
+        zk_json_print(json);
     } else {
         struct rt_buf text = {0};
         entry_print_text(body, &text);

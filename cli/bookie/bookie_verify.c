@@ -23,12 +23,11 @@ static void damage_show(struct verification *v, const char *path, uint64_t offse
                         const char *what) {
     v->damages++;
     if (v->tool->flags.json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "damaged", rt_bytes_of(path));
-        zk_json_number(&json, "offset", (int64_t)offset);
-        zk_json_text(&json, "what", rt_bytes_of(what));
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "damaged", rt_bytes_of(path));
+        rt_json_set_number(json, "offset", (int64_t)offset);
+        rt_json_set_text(json, "what", rt_bytes_of(what));
+        zk_json_print(json);
     } else {
         printf("damaged: %s at byte %" PRIu64 ": %s\n", path, offset, what);
     }
@@ -242,13 +241,12 @@ static int run_verify(struct bookie_tool *tool) {
         if (!shard_verify(&v)) return CLI_FAILED;
     }
     if (tool->flags.json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_number(&json, "files", (int64_t)v.files);
-        zk_json_number(&json, "extents", (int64_t)v.extents);
-        zk_json_number(&json, "bytes", (int64_t)v.bytes);
-        zk_json_number(&json, "damages", (int64_t)v.damages);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_number(json, "files", (int64_t)v.files);
+        rt_json_set_number(json, "extents", (int64_t)v.extents);
+        rt_json_set_number(json, "bytes", (int64_t)v.bytes);
+        rt_json_set_number(json, "damages", (int64_t)v.damages);
+        zk_json_print(json);
     } else {
         printf("%" PRIu64 " ledger files, %" PRIu64 " extents, %" PRIu64 " bytes read, %" PRIu64
                " damages\n",
@@ -271,19 +269,18 @@ static void extent_show(const struct bookie_tool *tool, const struct bookie_exte
                         rt_err err) {
     const struct bookie_extent_head *head = &walk->head;
     if (tool->flags.json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_number(&json, "offset", (int64_t)walk->offset);
-        zk_json_number(&json, "ledgerId", head->ledger);
-        zk_json_number(&json, "first", head->first);
-        zk_json_number(&json, "last", head->last);
-        zk_json_number(&json, "entries", head->count);
-        zk_json_number(&json, "generation", (int64_t)head->generation);
-        zk_json_number(&json, "plainBytes", head->plain_size);
-        zk_json_number(&json, "storedBytes", head->stored_size);
-        zk_json_truth(&json, "live", walk->is_live);
-        zk_json_truth(&json, "damaged", err != RT_OK);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_number(json, "offset", (int64_t)walk->offset);
+        rt_json_set_number(json, "ledgerId", head->ledger);
+        rt_json_set_number(json, "first", head->first);
+        rt_json_set_number(json, "last", head->last);
+        rt_json_set_number(json, "entries", head->count);
+        rt_json_set_number(json, "generation", (int64_t)head->generation);
+        rt_json_set_number(json, "plainBytes", head->plain_size);
+        rt_json_set_number(json, "storedBytes", head->stored_size);
+        rt_json_set_bool(json, "live", walk->is_live);
+        rt_json_set_bool(json, "damaged", err != RT_OK);
+        zk_json_print(json);
         return;
     }
     printf("offset=%-10" PRIu64 " ledger=%" PRId64 " entries=%" PRId64 "..%" PRId64

@@ -45,14 +45,14 @@ void entry_print_text(struct rt_bytes entry, struct rt_buf *out) {
     entry_print_hex(rt_bytes_skip(entry, PROTO_ENTRY_HEAD), out);
 }
 
-void entry_print_json(struct rt_bytes entry, struct zk_json *json) {
+void entry_print_json(struct rt_bytes entry, json_t *json) {
     struct proto_entry head;
     if (head_read(entry, &head)) {
-        zk_json_number(json, "ledgerId", head.ledger);
-        zk_json_number(json, "entryId", head.entry);
-        zk_json_number(json, "lastAddConfirmed", head.lac);
-        zk_json_number(json, "length", head.length);
+        rt_json_set_number(json, "ledgerId", head.ledger);
+        rt_json_set_number(json, "entryId", head.entry);
+        rt_json_set_number(json, "lastAddConfirmed", head.lac);
+        rt_json_set_number(json, "length", head.length);
     }
-    zk_json_number(json, "storedBytes", (int64_t)entry.size);
-    zk_json_base64(json, "entry", entry);
+    rt_json_set_number(json, "storedBytes", (int64_t)entry.size);
+    json_object_set_new(json, "entry", zk_json_base64(entry));
 }

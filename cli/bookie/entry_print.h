@@ -8,7 +8,7 @@
 // entry that is too short for a header is printed in hex only.
 void entry_print_text(struct rt_bytes entry, struct rt_buf *out);
 // Adds members to an open object.
-void entry_print_json(struct rt_bytes entry, struct zk_json *json);
+void entry_print_json(struct rt_bytes entry, json_t *json);
 void entry_print_hex(struct rt_bytes bytes, struct rt_buf *out);
 
 #endif

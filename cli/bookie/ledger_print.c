@@ -51,38 +51,35 @@ void ledger_print_text(int64_t ledger, const struct proto_ledger_metadata *metad
 
 // JSON
 
-static void segments_print(struct zk_json *json, const struct proto_ledger_metadata *metadata) {
-    zk_json_inner_begin(json, "ensembles");
+static void segments_print(json_t *json, const struct proto_ledger_metadata *metadata) {
+    json_t *inner = rt_json_set(json, RT_BYTES_LITERAL("ensembles"), json_object());
     for (size_t i = 0; i < metadata->segment_count; i++) {
         char first[24];
         const struct proto_zk_strings bookies = {.items = metadata->segments[i].bookies,
                                                  .count = metadata->ensemble_size};
         snprintf(first, sizeof(first), "%" PRId64, metadata->segments[i].first_entry);
-        zk_json_names(json, first, &bookies);
+        zk_json_names(inner, first, &bookies);
     }
-    zk_json_inner_end(json);
 }
 
-static void custom_members(struct zk_json *json, const struct proto_ledger_metadata *metadata) {
-    zk_json_inner_begin(json, "customMetadata");
+static void custom_members(json_t *json, const struct proto_ledger_metadata *metadata) {
+    json_t *inner = rt_json_set(json, RT_BYTES_LITERAL("customMetadata"), json_object());
     for (size_t i = 0; i < metadata->custom_count; i++)
-        zk_json_pair(json, metadata->custom[i].key, metadata->custom[i].value);
-    zk_json_inner_end(json);
+        zk_json_pair(inner, metadata->custom[i].key, metadata->custom[i].value);
 }
 
-void ledger_print_json(int64_t ledger, const struct proto_ledger_metadata *metadata,
-                       struct zk_json *json) {
-    zk_json_number(json, "ledgerId", ledger);
-    zk_json_text(json, "state", rt_bytes_of(ledger_state_name(metadata->state)));
-    zk_json_number(json, "lastEntryId", metadata->last_entry);
-    zk_json_number(json, "length", metadata->length);
-    zk_json_number(json, "ensembleSize", metadata->ensemble_size);
-    zk_json_number(json, "writeQuorumSize", metadata->write_quorum);
-    zk_json_number(json, "ackQuorumSize", metadata->ack_quorum);
+void ledger_print_json(int64_t ledger, const struct proto_ledger_metadata *metadata, json_t *json) {
+    rt_json_set_number(json, "ledgerId", ledger);
+    rt_json_set_text(json, "state", rt_bytes_of(ledger_state_name(metadata->state)));
+    rt_json_set_number(json, "lastEntryId", metadata->last_entry);
+    rt_json_set_number(json, "length", metadata->length);
+    rt_json_set_number(json, "ensembleSize", metadata->ensemble_size);
+    rt_json_set_number(json, "writeQuorumSize", metadata->write_quorum);
+    rt_json_set_number(json, "ackQuorumSize", metadata->ack_quorum);
     if (metadata->has_password)
-        zk_json_text(json, "digestType", rt_bytes_of(proto_digest_name(metadata->digest)));
-    if (metadata->has_ctime) zk_json_number(json, "ctime", metadata->ctime_ms);
-    zk_json_number(json, "metadataFormatVersion", metadata->version);
+        rt_json_set_text(json, "digestType", rt_bytes_of(proto_digest_name(metadata->digest)));
+    if (metadata->has_ctime) rt_json_set_number(json, "ctime", metadata->ctime_ms);
+    rt_json_set_number(json, "metadataFormatVersion", metadata->version);
     custom_members(json, metadata);
     segments_print(json, metadata);
 }

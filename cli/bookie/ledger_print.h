@@ -10,7 +10,6 @@ const char *ledger_state_name(enum proto_ledger_state state);  // "OPEN" and so 
 void ledger_print_text(int64_t ledger, const struct proto_ledger_metadata *metadata,
                        struct rt_buf *out);
 // Adds members to an open object.
-void ledger_print_json(int64_t ledger, const struct proto_ledger_metadata *metadata,
-                       struct zk_json *json);
+void ledger_print_json(int64_t ledger, const struct proto_ledger_metadata *metadata, json_t *json);
 
 #endif

@@ -11,7 +11,7 @@
 
 // WRITING
 
-// zk_json writes null for bytes without memory, but an empty text is not a null value.
+// zk_json_pair() sets null for bytes without memory, but an empty text is not a null value.
 static struct rt_bytes or_empty(struct rt_bytes bytes) {
     return bytes.size ? bytes : RT_BYTES_LITERAL("");
 }
@@ -38,52 +38,46 @@ static bool properties_fit_an_object(const struct client_message *message) {
     return fit;
 }
 
-static void properties_encode(const struct client_message *message, struct zk_json *json) {
+static void properties_encode(const struct client_message *message, json_t *json) {
     const struct proto_pulsar_property *properties = message->properties;
-    zk_json_inner_begin(json, "properties");
+    json_t *inner = rt_json_set(json, RT_BYTES_LITERAL("properties"), json_object());
     for (size_t i = 0; i < message->properties_count; i++) {
         if (!has_nul(properties[i].key))
-            zk_json_pair(json, properties[i].key, or_empty(properties[i].value));
+            zk_json_pair(inner, properties[i].key, or_empty(properties[i].value));
     }
-    zk_json_inner_end(json);
     if (properties_fit_an_object(message)) return;
-    rt_buf_print(&json->text, ",\"propertiesBase64\":[");
+    json_t *list = rt_json_set(json, RT_BYTES_LITERAL("propertiesBase64"), json_array());
     for (size_t i = 0; i < message->properties_count; i++) {
-        rt_buf_print(&json->text, i ? ",[\"" : "[\"");
-        rt_base64_encode(properties[i].key, false, &json->text);
-        rt_buf_print(&json->text, "\",\"");
-        rt_base64_encode(properties[i].value, false, &json->text);
-        rt_buf_print(&json->text, "\"]");
+        json_array_append_new(list, json_pack("[o,o]", zk_json_base64(properties[i].key),
+                                              zk_json_base64(properties[i].value)));
     }
-    rt_buf_print(&json->text, "]");
 }
 
 void message_json_encode(const struct client_message *message, int64_t offset, struct rt_buf *out) {
-    struct zk_json json;
     char id[96];
     const struct client_id *at = &message->id;
     int size = snprintf(id, sizeof(id), "%lld:%lld:%d", (long long)at->ledger, (long long)at->entry,
                         at->partition);
     if (at->batch_index >= 0)
         snprintf(id + size, sizeof(id) - (size_t)size, ":%d", at->batch_index);
-    zk_json_begin(&json);
-    zk_json_text(&json, "messageId", rt_bytes_of(id));
-    zk_json_text(&json, "topic", rt_bytes_of(message->topic));
-    if (offset >= 0) zk_json_number(&json, "offset", offset);
-    if (message->has_key) zk_json_data(&json, "key", or_empty(message->key));
-    if (message->has_key && message->key_is_base64) zk_json_truth(&json, "keyIsBase64", true);
+    json_t *json = json_object();
+    rt_json_set_text(json, "messageId", rt_bytes_of(id));
+    rt_json_set_text(json, "topic", rt_bytes_of(message->topic));
+    if (offset >= 0) rt_json_set_number(json, "offset", offset);
+    if (message->has_key) zk_json_data(json, "key", or_empty(message->key));
+    if (message->has_key && message->key_is_base64) rt_json_set_bool(json, "keyIsBase64", true);
     if (message->has_ordering_key)
-        zk_json_data(&json, "orderingKey", or_empty(message->ordering_key));
-    properties_encode(message, &json);
-    zk_json_number(&json, "publishTime", (int64_t)message->publish_time_ms);
-    if (message->event_time_ms) zk_json_number(&json, "eventTime", (int64_t)message->event_time_ms);
-    zk_json_number(&json, "redeliveryCount", message->redelivery_count);
-    zk_json_text(&json, "producerName", message->producer_name);
-    zk_json_number(&json, "sequenceId", (int64_t)message->sequence_id);
-    if (!message->is_null) zk_json_data(&json, "content", or_empty(message->data));
-    rt_buf_append(out, rt_buf_bytes(&json.text));
-    rt_buf_print(out, "}");
-    rt_buf_fini(&json.text);
+        zk_json_data(json, "orderingKey", or_empty(message->ordering_key));
+    properties_encode(message, json);
+    rt_json_set_number(json, "publishTime", (int64_t)message->publish_time_ms);
+    if (message->event_time_ms)
+        rt_json_set_number(json, "eventTime", (int64_t)message->event_time_ms);
+    rt_json_set_number(json, "redeliveryCount", message->redelivery_count);
+    rt_json_set_text(json, "producerName", message->producer_name);
+    rt_json_set_number(json, "sequenceId", (int64_t)message->sequence_id);
+    if (!message->is_null) zk_json_data(json, "content", or_empty(message->data));
+    rt_json_print(json, out);
+    json_decref(json);
 }
 
 // READING

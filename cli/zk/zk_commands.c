@@ -15,12 +15,11 @@ static int failed(struct zk_shell *shell, const char *about) {
     const char *code =
         answer->zk_err ? proto_zk_err_name(answer->zk_err) : rt_err_name(answer->err);
     if (shell->json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "error", rt_bytes_of(code));
-        zk_json_text(&json, "text", rt_bytes_of(text));
-        zk_json_text(&json, "path", rt_bytes_of(about));
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "error", rt_bytes_of(code));
+        rt_json_set_text(json, "text", rt_bytes_of(text));
+        rt_json_set_text(json, "path", rt_bytes_of(about));
+        zk_json_print(json);
     } else {
         fprintf(stderr, "geminga zk: %s: %s (%s)\n", about, text, code);
     }
@@ -65,10 +64,9 @@ static bool version_of(const struct zk_shell *shell, int32_t *version) {
 
 static void show_json(const struct zk_shell *shell, const char *name, struct rt_bytes value) {
     if (!shell->json) return;
-    struct zk_json json;
-    zk_json_begin(&json);
-    zk_json_text(&json, name, value);
-    zk_json_end(&json);
+    json_t *json = json_object();
+    rt_json_set_text(json, name, value);
+    zk_json_print(json);
 }
 
 // In text mode, success prints nothing.
@@ -82,12 +80,11 @@ static int done_quietly(const struct zk_shell *shell, const char *name, struct r
 static void show_children(struct zk_shell *shell) {
     const struct proto_zk_body *body = &shell->answer.body;
     if (shell->json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "path", path_of(shell));
-        zk_json_names(&json, "children", &body->names);
-        if (zk_has_flag(&shell->arguments, 's')) zk_json_stat(&json, &body->stat);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "path", path_of(shell));
+        zk_json_names(json, "children", &body->names);
+        if (zk_has_flag(&shell->arguments, 's')) zk_json_stat(json, &body->stat);
+        zk_json_print(json);
         return;
     }
     for (size_t i = 0; i < body->names.count; i++) zk_print_line(body->names.items[i]);
@@ -165,12 +162,11 @@ static int run_ls(struct zk_shell *shell) {
 static void show_data(struct zk_shell *shell, bool data, bool stat) {
     const struct proto_zk_body *body = &shell->answer.body;
     if (shell->json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "path", path_of(shell));
-        if (data) zk_json_data(&json, "data", body->data);
-        if (stat) zk_json_stat(&json, &body->stat);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "path", path_of(shell));
+        if (data) zk_json_data(json, "data", body->data);
+        if (stat) zk_json_stat(json, &body->stat);
+        zk_json_print(json);
         return;
     }
     if (data) zk_print_line(body->data);
@@ -197,12 +193,11 @@ static int run_get_acl(struct zk_shell *shell) {
     const struct proto_zk_body *body = &shell->answer.body;
     bool stat = zk_has_flag(&shell->arguments, 's');
     if (shell->json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "path", path_of(shell));
-        zk_json_acl(&json, &body->acl);
-        if (stat) zk_json_stat(&json, &body->stat);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "path", path_of(shell));
+        zk_json_acl(json, &body->acl);
+        if (stat) zk_json_stat(json, &body->stat);
+        zk_json_print(json);
         return CLI_OK;
     }
     zk_print_acl(&body->acl);
@@ -223,11 +218,10 @@ static int run_whoami(struct zk_shell *shell) {
     for (size_t i = 0; i < ids->count; i++) {
         const struct proto_zk_id *id = &ids->items[i];
         if (shell->json) {
-            struct zk_json json;
-            zk_json_begin(&json);
-            zk_json_text(&json, "scheme", id->scheme);
-            zk_json_text(&json, "id", id->id);
-            zk_json_end(&json);
+            json_t *json = json_object();
+            rt_json_set_text(json, "scheme", id->scheme);
+            rt_json_set_text(json, "id", id->id);
+            zk_json_print(json);
         } else {
             printf("%.*s: %.*s\n", (int)id->scheme.size, (const char *)id->scheme.data,
                    (int)id->id.size, (const char *)id->id.data);
@@ -354,11 +348,10 @@ static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_e
     const struct zk_shell *shell = rt_container_of(watch, struct zk_shell, watch);
     if (event->type == PROTO_ZK_EVENT_NONE) return;
     if (shell->json) {
-        struct zk_json json;
-        zk_json_begin(&json);
-        zk_json_text(&json, "event", rt_bytes_of(proto_zk_event_name(event->type)));
-        zk_json_text(&json, "path", event->path);
-        zk_json_end(&json);
+        json_t *json = json_object();
+        rt_json_set_text(json, "event", rt_bytes_of(proto_zk_event_name(event->type)));
+        rt_json_set_text(json, "path", event->path);
+        zk_json_print(json);
     } else {
         printf("%s %.*s\n", proto_zk_event_name(event->type), (int)event->path.size,
                (const char *)event->path.data);

@@ -5,134 +5,61 @@
 #include <string.h>
 
 #include "runtime/utf8.h"
+#include "runtime/text/base64.h"
 
 // JSON
 
-// Bytes that are not UTF-8 become U+FFFD, so that the output is always valid JSON.
-static void string_append(struct rt_buf *text, struct rt_bytes value) {
-    size_t valid = rt_utf8_valid_size(value);
-    rt_buf_print(text, "\"");
-    for (size_t i = 0; i < value.size; i++) {
-        uint8_t c = value.data[i];
-        if (i == valid) {
-            rt_buf_print(text, "\\ufffd");
-            valid = i + 1 + rt_utf8_valid_size(rt_bytes_skip(value, i + 1));
-        } else if (c == '"' || c == '\\') {
-            rt_buf_print(text, "\\%c", c);
-        } else if (c < 0x20 || c == 0x7f) {
-            rt_buf_print(text, "\\u%04x", c);
-        } else {
-            rt_buf_append(text, RT_BYTES(&value.data[i], 1));
-        }
+void zk_json_print(json_t *json) {
+    struct rt_buf text = {0};
+    rt_json_print(json, &text);
+    zk_print_line(rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    json_decref(json);
+}
+
+json_t *zk_json_base64(struct rt_bytes value) {
+    struct rt_buf text = {0};
+    rt_base64_encode(value, false, &text);
+    json_t *string = rt_json_string(rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    return string;
+}
+
+void zk_json_pair(json_t *json, struct rt_bytes name, struct rt_bytes value) {
+    if (rt_utf8_valid_size(value) == value.size) {
+        rt_json_set(json, name, value.data ? rt_json_string(value) : json_null());
+        return;
     }
-    rt_buf_print(text, "\"");
-}
-
-static void base64_append(struct rt_buf *text, struct rt_bytes value) {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    rt_buf_print(text, "\"");
-    for (size_t i = 0; i < value.size; i += 3) {
-        uint32_t group = (uint32_t)value.data[i] << 16;
-        if (i + 1 < value.size) group |= (uint32_t)value.data[i + 1] << 8;
-        if (i + 2 < value.size) group |= value.data[i + 2];
-        char out[4] = {digits[group >> 18], digits[group >> 12 & 63], digits[group >> 6 & 63],
-                       digits[group & 63]};
-        if (i + 1 >= value.size) out[2] = '=';
-        if (i + 2 >= value.size) out[3] = '=';
-        rt_buf_append(text, RT_BYTES(out, sizeof(out)));
-    }
-    rt_buf_print(text, "\"");
-}
-
-static void key_append(struct zk_json *json, struct rt_bytes key) {
-    if (json->has_field) rt_buf_print(&json->text, ",");
-    string_append(&json->text, key);
-    rt_buf_print(&json->text, ":");
-    json->has_field = true;
-}
-
-static void name_append(struct zk_json *json, const char *name) {
-    key_append(json, rt_bytes_of(name));
-}
-
-void zk_json_begin(struct zk_json *json) {
-    *json = (struct zk_json){.has_field = false};
-    rt_buf_print(&json->text, "{");
-}
-
-void zk_json_end(struct zk_json *json) {
-    rt_buf_print(&json->text, "}");
-    zk_print_line(rt_buf_bytes(&json->text));
-    rt_buf_fini(&json->text);
-}
-
-void zk_json_text(struct zk_json *json, const char *name, struct rt_bytes value) {
-    name_append(json, name);
-    string_append(&json->text, value);
-}
-
-void zk_json_number(struct zk_json *json, const char *name, int64_t value) {
-    name_append(json, name);
-    rt_buf_print(&json->text, "%" PRId64, value);
-}
-
-void zk_json_truth(struct zk_json *json, const char *name, bool value) {
-    name_append(json, name);
-    rt_buf_print(&json->text, value ? "true" : "false");
-}
-
-void zk_json_inner_begin(struct zk_json *json, const char *name) {
-    name_append(json, name);
-    rt_buf_print(&json->text, "{");
-    json->has_field = false;
-}
-
-void zk_json_inner_end(struct zk_json *json) {
-    rt_buf_print(&json->text, "}");
-    json->has_field = true;
-}
-
-void zk_json_pair(struct zk_json *json, struct rt_bytes name, struct rt_bytes value) {
-    bool is_text = rt_utf8_valid_size(value) == value.size;
     struct rt_buf key = {0};
     rt_buf_append(&key, name);
-    if (!is_text) rt_buf_append(&key, RT_BYTES_LITERAL("Base64"));
-    key_append(json, rt_buf_bytes(&key));
+    rt_buf_append(&key, RT_BYTES_LITERAL("Base64"));
+    rt_json_set(json, rt_buf_bytes(&key), zk_json_base64(value));
     rt_buf_fini(&key);
-    if (!value.data) rt_buf_print(&json->text, "null");
-    if (value.data && is_text) string_append(&json->text, value);
-    if (value.data && !is_text) base64_append(&json->text, value);
 }
 
-void zk_json_data(struct zk_json *json, const char *name, struct rt_bytes value) {
+void zk_json_data(json_t *json, const char *name, struct rt_bytes value) {
     zk_json_pair(json, rt_bytes_of(name), value);
 }
 
-void zk_json_base64(struct zk_json *json, const char *name, struct rt_bytes value) {
-    name_append(json, name);
-    base64_append(&json->text, value);
+void zk_json_names(json_t *json, const char *name, const struct proto_zk_strings *names) {
+    json_t *list = rt_json_set(json, rt_bytes_of(name), json_array());
+    for (size_t i = 0; i < names->count; i++)
+        json_array_append_new(list, rt_json_string(names->items[i]));
 }
 
-void zk_json_names(struct zk_json *json, const char *name, const struct proto_zk_strings *names) {
-    name_append(json, name);
-    rt_buf_print(&json->text, "[");
-    for (size_t i = 0; i < names->count; i++) {
-        if (i > 0) rt_buf_print(&json->text, ",");
-        string_append(&json->text, names->items[i]);
-    }
-    rt_buf_print(&json->text, "]");
-}
-
-void zk_json_stat(struct zk_json *json, const struct proto_zk_stat *stat) {
-    name_append(json, "stat");
-    rt_buf_print(&json->text,
-                 "{\"czxid\":%" PRId64 ",\"mzxid\":%" PRId64 ",\"pzxid\":%" PRId64
-                 ",\"ctime\":%" PRId64 ",\"mtime\":%" PRId64 ",\"version\":%" PRId32
-                 ",\"cversion\":%" PRId32 ",\"aversion\":%" PRId32 ",\"ephemeralOwner\":%" PRId64
-                 ",\"dataLength\":%" PRId32 ",\"numChildren\":%" PRId32 "}",
-                 stat->czxid, stat->mzxid, stat->pzxid, stat->ctime_ms, stat->mtime_ms,
-                 stat->version, stat->cversion, stat->aversion, stat->ephemeral_owner,
-                 stat->data_size, stat->children);
+void zk_json_stat(json_t *json, const struct proto_zk_stat *stat) {
+    json_t *object = rt_json_set(json, RT_BYTES_LITERAL("stat"), json_object());
+    rt_json_set_number(object, "czxid", stat->czxid);
+    rt_json_set_number(object, "mzxid", stat->mzxid);
+    rt_json_set_number(object, "pzxid", stat->pzxid);
+    rt_json_set_number(object, "ctime", stat->ctime_ms);
+    rt_json_set_number(object, "mtime", stat->mtime_ms);
+    rt_json_set_number(object, "version", stat->version);
+    rt_json_set_number(object, "cversion", stat->cversion);
+    rt_json_set_number(object, "aversion", stat->aversion);
+    rt_json_set_number(object, "ephemeralOwner", stat->ephemeral_owner);
+    rt_json_set_number(object, "dataLength", stat->data_size);
+    rt_json_set_number(object, "numChildren", stat->children);
 }
 
 // LETTERS OF PERMISSIONS, in display order.
@@ -165,19 +92,16 @@ static bool perms_parse(struct rt_bytes text, int32_t *perms) {
     return text.size > 0;
 }
 
-void zk_json_acl(struct zk_json *json, const struct proto_zk_acls *acl) {
-    name_append(json, "acl");
-    rt_buf_print(&json->text, "[");
+void zk_json_acl(json_t *json, const struct proto_zk_acls *acl) {
+    json_t *list = rt_json_set(json, RT_BYTES_LITERAL("acl"), json_array());
     for (size_t i = 0; i < acl->count; i++) {
+        const struct proto_zk_acl *entry = &acl->items[i];
         char perms[PERM_COUNT + 1];
-        perms_format(acl->items[i].perms, perms);
-        rt_buf_print(&json->text, "%s{\"scheme\":", i > 0 ? "," : "");
-        string_append(&json->text, acl->items[i].id.scheme);
-        rt_buf_print(&json->text, ",\"id\":");
-        string_append(&json->text, acl->items[i].id.id);
-        rt_buf_print(&json->text, ",\"perms\":\"%s\"}", perms);
+        perms_format(entry->perms, perms);
+        json_array_append_new(list,
+                              json_pack("{s:o,s:o,s:s}", "scheme", rt_json_string(entry->id.scheme),
+                                        "id", rt_json_string(entry->id.id), "perms", perms));
     }
-    rt_buf_print(&json->text, "]");
 }
 
 // TEXT

@@ -5,7 +5,7 @@ if(GEMINGA_SANITIZE OR (GEMINGA_LTO AND NOT CMAKE_C_COMPILER_ID STREQUAL "GNU"))
 endif()
 
 set(parts gem_client_blocking gem_client gem_client_core gem_proto gem_runtime gem_runtime_absent)
-set(needs gem::lz4 gem::snappy gem::zlib gem::zstd gem::ssl gem::crypto Threads::Threads m)
+set(needs gem::lz4 gem::snappy gem::zlib gem::zstd gem::ssl gem::crypto gem::jansson Threads::Threads m)
 list(TRANSFORM parts REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>" OUTPUT_VARIABLE objects)
 
 # The soname changes when a program has to be compiled anew.

@@ -2,7 +2,7 @@
 
 #include "proto/decimal.h"
 #include "runtime/mem.h"
-#include "runtime/text/json_reader.h"
+#include "proto/rocketmq/json_reader.h"
 #include "runtime/utf8.h"
 
 enum { LENGTH_BYTES = 4, KIND_SHIFT = 24, LANGUAGE_JAVA = 0, REPLACEMENT = 0xfffd };
@@ -21,7 +21,7 @@ bool proto_rocketmq_kind_decode(struct rt_bytes bytes, size_t frame_size, bool *
 // DECODING
 
 struct decoding {
-    struct rt_json_reader json;
+    struct rocketmq_json_reader json;
     struct proto_rocketmq_header *header;
     bool has_code;
     struct proto_rocketmq_field fields[PROTO_ROCKETMQ_FIELDS_MAX];
@@ -34,17 +34,17 @@ static bool field_add(struct decoding *self, struct rt_bytes name, struct rt_byt
 }
 
 // Reads a string, a number or a boolean as its text. `data` NULL: it is null.
-static bool scalar_read(struct rt_json_reader *json, struct rt_bytes *text) {
-    const int first = rt_json_peek(json);
-    if (first == '"') return rt_json_read_string(json, text);
+static bool scalar_read(struct rocketmq_json_reader *json, struct rt_bytes *text) {
+    const int first = rocketmq_json_peek(json);
+    if (first == '"') return rocketmq_json_read_string(json, text);
     *text = json->rest;
-    if (first == '{' || first == '[' || !rt_json_skip_value(json)) return false;
+    if (first == '{' || first == '[' || !rocketmq_json_skip_value(json)) return false;
     text->size -= json->rest.size;
     *text = first == 'n' ? RT_BYTES(NULL, 0) : rt_arena_copy(json->arena, *text);
     return true;
 }
 
-static bool number_read(struct rt_json_reader *json, int32_t *number) {
+static bool number_read(struct rocketmq_json_reader *json, int32_t *number) {
     struct rt_bytes text;
     int64_t value;
     if (!scalar_read(json, &text) || !proto_decimal_read(text, &value) || value < INT32_MIN ||
@@ -54,7 +54,7 @@ static bool number_read(struct rt_json_reader *json, int32_t *number) {
     return true;
 }
 
-static bool field_read(struct rt_json_reader *json, struct rt_bytes name) {
+static bool field_read(struct rocketmq_json_reader *json, struct rt_bytes name) {
     struct rt_bytes value;
     return scalar_read(json, &value) &&
            (!value.data || field_add(rt_container_of(json, struct decoding, json), name, value));
@@ -66,7 +66,7 @@ static const char *const languages[] = {"JAVA",   "CPP",  "DOTNET", "PYTHON", "D
                                         "PHP",    "OMS",  "RUST"};
 enum { LANGUAGES = sizeof(languages) / sizeof(languages[0]), LANGUAGE_OTHER = 7 };
 
-static bool language_read(struct rt_json_reader *json, const char **language) {
+static bool language_read(struct rocketmq_json_reader *json, const char **language) {
     struct rt_bytes text;
     if (!scalar_read(json, &text)) return false;
     size_t i = 0;
@@ -75,7 +75,7 @@ static bool language_read(struct rt_json_reader *json, const char **language) {
     return true;
 }
 
-static bool member_read(struct rt_json_reader *json, struct rt_bytes name) {
+static bool member_read(struct rocketmq_json_reader *json, struct rt_bytes name) {
     struct decoding *self = rt_container_of(json, struct decoding, json);
     struct proto_rocketmq_header *header = self->header;
     if (rt_bytes_equal(name, RT_BYTES_LITERAL("code")))
@@ -87,9 +87,9 @@ static bool member_read(struct rt_json_reader *json, struct rt_bytes name) {
     if (rt_bytes_equal(name, RT_BYTES_LITERAL("language")))
         return language_read(json, &header->language);
     if (rt_bytes_equal(name, RT_BYTES_LITERAL("remark"))) return scalar_read(json, &header->remark);
-    if (rt_bytes_equal(name, RT_BYTES_LITERAL("extFields")) && rt_json_peek(json) == '{')
-        return rt_json_read_object(json, field_read);
-    return rt_json_skip_value(json);
+    if (rt_bytes_equal(name, RT_BYTES_LITERAL("extFields")) && rocketmq_json_peek(json) == '{')
+        return rocketmq_json_read_object(json, field_read);
+    return rocketmq_json_skip_value(json);
 }
 
 static bool binary_decode(struct decoding *self, struct rt_bytes bytes) {
@@ -113,14 +113,14 @@ static bool binary_decode(struct decoding *self, struct rt_bytes bytes) {
 bool proto_rocketmq_header_decode(struct rt_bytes bytes, bool is_binary, struct rt_arena *arena,
                                   struct proto_rocketmq_header *header) {
     struct decoding self;
-    self.json = (struct rt_json_reader){bytes, arena};
+    self.json = (struct rocketmq_json_reader){bytes, arena};
     self.header = header;
     self.has_code = false;
     *header = (struct proto_rocketmq_header){.is_binary = is_binary,
                                              .language = languages[LANGUAGE_OTHER]};
     const bool is_valid = is_binary ? binary_decode(&self, rt_arena_copy(arena, bytes))
-                                    : rt_json_read_object(&self.json, member_read) &&
-                                          self.has_code && rt_json_peek(&self.json) < 0;
+                                    : rocketmq_json_read_object(&self.json, member_read) &&
+                                          self.has_code && rocketmq_json_peek(&self.json) < 0;
     if (!is_valid) header->field_count = 0;
     if (!header->field_count) return is_valid;
     const size_t size = header->field_count * sizeof(self.fields[0]);

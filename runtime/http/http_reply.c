@@ -6,7 +6,7 @@
 
 #include "runtime/http/http_conn.h"
 #include "runtime/machine.h"
-#include "runtime/utf8.h"
+#include "runtime/json/write.h"
 
 enum { CONTENT_TYPE_MAX = 128, DATE_SIZE = 80, HEAD_SIZE_MAX = 512 };
 
@@ -251,29 +251,12 @@ void rt_http_upgrade_end(struct rt_http_request *request) {
     http_conn_replied(request);
 }
 
-// A reason may quote a request or be cut within a character, so invalid bytes become U+FFFD.
-static void json_print(struct rt_buf *out, const char *text) {
-    for (struct rt_bytes rest = rt_bytes_of(text); rest.size;) {
-        uint8_t c = rest.data[0];
-        size_t size = rt_utf8_decode(rest, NULL);
-        if (!size) {
-            rt_buf_append(out, RT_BYTES_LITERAL("\\ufffd"));
-        } else if (c == '"' || c == '\\') {
-            rt_buf_print(out, "\\%c", c);
-        } else if (c < ' ') {
-            rt_buf_print(out, "\\u%04x", c);
-        } else {
-            rt_buf_append(out, RT_BYTES(rest.data, size));
-        }
-        rest = rt_bytes_skip(rest, size ? size : 1);
-    }
-}
-
+// A reason may quote a request or be cut within a character, so it need not be UTF-8.
 void rt_http_reply_reason(struct rt_http_request *request, int status, const char *reason) {
     struct rt_buf body = {0};
-    rt_buf_append(&body, RT_BYTES_LITERAL("{\"reason\":\""));
-    json_print(&body, reason);
-    rt_buf_append(&body, RT_BYTES_LITERAL("\"}"));
+    json_t *object = json_pack("{s:o}", "reason", rt_json_string(rt_bytes_of(reason)));
+    rt_json_print(object, &body);
+    json_decref(object);
     rt_http_reply(request, status, "application/json", rt_buf_bytes(&body));
     rt_buf_fini(&body);
 }

@@ -4,6 +4,7 @@
 
 #include "runtime/json/size.h"
 #include "runtime/json/sorted.h"
+#include "runtime/json/find.h"
 
 static bool is_blank(struct rt_bytes text) {
     for (size_t i = 0; i < text.size; i++) {
@@ -72,6 +73,23 @@ void rt_json_print_sorted(const json_t *value, struct rt_buf *out) {
 const char *rt_json_text_of(const json_t *object, const char *key) {
     const char *text = json_string_value(json_object_get(object, key));
     return text ? text : "";
+}
+
+const char *rt_json_find_member(struct rt_bytes json, const char *name, struct rt_arena *arena) {
+    json_t *object;
+    struct rt_buf text = {0};
+    if (rt_json_parse_content(json, &object, NULL)) return NULL;
+    const json_t *value = json_object_get(object, name);
+    const char *string = json_string_value(value), *found = NULL;
+    if (json_is_number(value)) {
+        rt_json_print(value, &text);
+        found = rt_arena_text(arena, rt_buf_bytes(&text));
+    } else if (string && strlen(string) == json_string_length(value)) {
+        found = rt_arena_text(arena, rt_bytes_of(string));
+    }
+    rt_buf_fini(&text);
+    json_decref(object);
+    return found;
 }
 
 bool rt_json_has_text(const json_t *list, const char *text) {

@@ -121,7 +121,7 @@ const struct http_talk http_talks[] = {
     {.name = "a reason is valid UTF-8 whatever its bytes are",
      .steps = {SAY("GET /reason HTTP/1.1\r\nHost: h\r\n\r\n"),
                HEAR(REASON("400 Bad Request",
-                           "35") "\r\n{\"reason\":\"\xc3\xa4\\ufffd\\\"\\ufffd\\ufffd\"}")}},
+                           "26") "\r\n{\"reason\":\"\xc3\xa4\ufffd\\\"\ufffd\ufffd\"}")}},
     {.name = "a body that is too large is refused before it arrives",
      .options = {.body_size_max = 10},
      .steps = {SAY("POST /echo HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\n0123456789"),

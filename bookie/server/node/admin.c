@@ -53,43 +53,41 @@ static void get_ready(struct rt_http_request *request) {
 
 static void get_state(struct rt_http_request *request) {
     const struct bookie_node *node = bookie_admin_node(request);
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "running", bookie_admin_is_running(node));
-    bookie_json_truth(&json, "readOnly", bookie_node_is_read_only(node));
-    bookie_json_truth(&json, "shuttingDown", node->phase == BOOKIE_CLOSING);
-    bookie_json_truth(&json, "availableForHighPriorityWrites", bookie_admin_is_running(node));
-    bookie_admin_reply(request, &json);
+    json_t *json = json_object();
+    rt_json_set_bool(json, "running", bookie_admin_is_running(node));
+    rt_json_set_bool(json, "readOnly", bookie_node_is_read_only(node));
+    rt_json_set_bool(json, "shuttingDown", node->phase == BOOKIE_CLOSING);
+    rt_json_set_bool(json, "availableForHighPriorityWrites", bookie_admin_is_running(node));
+    bookie_admin_reply(request, json);
 }
 
 static void get_info(struct rt_http_request *request) {
     struct rt_disk_space space = bookie_disks_space(bookie_admin_node(request)->disks);
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_number(&json, "freeSpace", (int64_t)space.free_bytes);
-    bookie_json_number(&json, "totalSpace", (int64_t)space.total_bytes);
-    bookie_admin_reply(request, &json);
+    json_t *json = json_object();
+    rt_json_set_number(json, "freeSpace", (int64_t)space.free_bytes);
+    rt_json_set_number(json, "totalSpace", (int64_t)space.total_bytes);
+    bookie_admin_reply(request, json);
 }
 
 // Anybody who reaches the port may ask, so passwords are masked.
 static void get_config(struct rt_http_request *request) {
     const struct bookie_values *values = &bookie_admin_node(request)->options.config->values;
     struct rt_buf value = {0};
-    struct bookie_json json;
-    bookie_json_begin(&json);
+    json_t *json = json_object();
     for (size_t i = 0; i < bookie_options.count; i++) {
         const struct rt_option *option = &bookie_options.options[i];
         rt_buf_clear(&value);
         rt_config_get_shown(option, values, &value);
-        bookie_json_text(&json, rt_bytes_of(option->name), rt_buf_bytes(&value));
+        rt_json_set(json, rt_bytes_of(option->name),
+                    value.data ? rt_json_string(rt_buf_bytes(&value)) : json_null());
     }
-    bookie_admin_reply(request, &json);
+    bookie_admin_reply(request, json);
     rt_buf_fini(&value);
 }
 
 struct marks {
     struct bookie_admin_visit base;
-    struct bookie_json json;
+    json_t *json;
     unsigned count;
 };
 
@@ -102,18 +100,18 @@ static void marks_read(struct bookie_visit *visit, struct bookie_shard *shard) {
         snprintf(name, sizeof(name), "LastLogMark: Journal %u", marks->count++);
         snprintf(value, sizeof(value), "segment %" PRIu64 " offset %" PRIu64, mark.segment,
                  mark.offset);
-        bookie_json_text(&marks->json, rt_bytes_of(name), rt_bytes_of(value));
+        rt_json_set_text(marks->json, name, rt_bytes_of(value));
     }
 }
 
 static void marks_reply(struct bookie_visit *visit) {
     struct marks *marks = rt_container_of(visit, struct marks, base.visit);
-    bookie_admin_reply(marks->base.request, &marks->json);
+    bookie_admin_reply(marks->base.request, marks->json);
 }
 
 static void get_mark(struct rt_http_request *request) {
     struct marks *marks = bookie_admin_visit_new(request, sizeof(*marks), marks_read, marks_reply);
-    bookie_json_begin(&marks->json);
+    marks->json = json_object();
     bookie_node_visit(bookie_admin_node(request), &marks->base.visit);
 }
 

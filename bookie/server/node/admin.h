@@ -5,11 +5,12 @@
 
 #include "bookie/server/node/admin_json.h"
 #include "bookie/server/node/node_internal.h"
+#include "runtime/json/write.h"
 
 // admin_reply.c
 struct bookie_node *bookie_admin_node(const struct rt_http_request *request);
-// Ends the JSON object and replies with it.
-void bookie_admin_reply(struct rt_http_request *request, struct bookie_json *json);
+// Replies with the value, in BookKeeper's layout, and releases it.
+void bookie_admin_reply(struct rt_http_request *request, json_t *json);
 // Replies with a JSON string.
 void bookie_admin_say(struct rt_http_request *request, const char *text);
 // The port has no authentication. Therefore only requests from this computer may change anything,

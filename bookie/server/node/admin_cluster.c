@@ -38,7 +38,7 @@ struct bookies {
     const char *parent;
     struct rt_bytes *ids;
     size_t count, at;
-    struct bookie_json json;
+    json_t *json;
 };
 
 static void bookie_infos_read(struct bookies *bookies);
@@ -57,23 +57,20 @@ static struct rt_bytes host_of(struct rt_http_request *request, struct rt_bytes 
 static void bookie_info_read(struct meta_client_op *op, rt_err err,
                              const struct proto_zk_reply *reply) {
     struct bookies *bookies = rt_container_of(op, struct bookies, op);
-    if (bookie_admin_is_refused(bookies->request, op, err)) {
-        rt_buf_fini(&bookies->json.text);
-        return;
-    }
+    json_t *json = bookies->json;  // a reply frees `bookies`
+    if (bookie_admin_is_refused(bookies->request, op, err)) return json_decref(json);
     struct rt_bytes id = bookies->ids[bookies->at++];
-    if (!err) bookie_json_text(&bookies->json, id, host_of(bookies->request, id, reply->body.data));
+    if (!err)
+        rt_json_set(json, id, rt_json_string(host_of(bookies->request, id, reply->body.data)));
     bookie_infos_read(bookies);
 }
 
 static void bookie_infos_read(struct bookies *bookies) {
     struct rt_http_request *request = bookies->request;
-    if (bookies->at == bookies->count) return bookie_admin_reply(request, &bookies->json);
+    json_t *json = bookies->json;  // a reply frees `bookies`
+    if (bookies->at == bookies->count) return bookie_admin_reply(request, json);
     struct meta_client *client = bookie_admin_metadata(request);
-    if (!client) {
-        rt_buf_fini(&bookies->json.text);
-        return;
-    }
+    if (!client) return json_decref(json);
     struct rt_bytes id = bookies->ids[bookies->at];
     const char *below = rt_arena_print(rt_http_arena(request), "%s/%.*s", bookies->parent,
                                        (int)id.size, (const char *)id.data);
@@ -90,14 +87,14 @@ static void bookies_listed(struct meta_client_op *op, rt_err err,
     bool with_hosts = hosts && strcmp(hosts, "true") == 0;
     size_t count = err ? 0 : reply->body.names.count;
     bookies->ids = rt_arena_zero(rt_http_arena(request), count + 1, sizeof(struct rt_bytes));
-    bookie_json_begin(&bookies->json);
+    bookies->json = json_object();
     for (size_t i = 0; i < count; i++) {
         struct rt_bytes id = reply->body.names.items[i];
         if (rt_bytes_equal(id, RT_BYTES_LITERAL("readonly"))) continue;
         if (with_hosts)
             bookies->ids[bookies->count++] = rt_arena_copy(rt_http_arena(request), id);
         else
-            bookie_json_text(&bookies->json, id, (struct rt_bytes){0});
+            rt_json_set(bookies->json, id, json_null());
     }
     bookie_infos_read(bookies);
 }
@@ -150,23 +147,22 @@ struct rt_bytes bookie_admin_auditor(struct rt_bytes record, int32_t votes) {
 
 static void cluster_reply(struct cluster_info *info) {
     const struct cluster_fact *facts = info->facts;
-    struct bookie_json json;
     struct rt_bytes auditor =
         bookie_admin_auditor(facts[FACT_AUDITOR].data, facts[FACT_AUDITOR].children);
     // The child "readonly" of "available" is not a bookie.
     int32_t writable = facts[FACT_WRITABLE].children - (facts[FACT_READ_ONLY].exists ? 1 : 0);
     int32_t read_only = facts[FACT_READ_ONLY].children, all = facts[FACT_COOKIES].children;
     int32_t absent = all > writable + read_only ? all - writable - read_only : 0;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "auditorElected", auditor.size > 0);
-    bookie_json_text(&json, RT_BYTES_LITERAL("auditorId"), auditor);
-    bookie_json_truth(&json, "clusterUnderReplicated", facts[FACT_WORK].children > 0);
-    bookie_json_truth(&json, "ledgerReplicationEnabled", !facts[FACT_OFF].exists);
-    bookie_json_number(&json, "totalBookiesCount", all);
-    bookie_json_number(&json, "writableBookiesCount", writable);
-    bookie_json_number(&json, "readonlyBookiesCount", read_only);
-    bookie_json_number(&json, "unavailableBookiesCount", absent);
-    bookie_admin_reply(info->request, &json);
+    json_t *json = json_object();
+    rt_json_set_bool(json, "auditorElected", auditor.size > 0);
+    json_object_set_new(json, "auditorId", auditor.data ? rt_json_string(auditor) : json_null());
+    rt_json_set_bool(json, "clusterUnderReplicated", facts[FACT_WORK].children > 0);
+    rt_json_set_bool(json, "ledgerReplicationEnabled", !facts[FACT_OFF].exists);
+    rt_json_set_number(json, "totalBookiesCount", all);
+    rt_json_set_number(json, "writableBookiesCount", writable);
+    rt_json_set_number(json, "readonlyBookiesCount", read_only);
+    rt_json_set_number(json, "unavailableBookiesCount", absent);
+    bookie_admin_reply(info->request, json);
 }
 
 static void recovery_node_read(struct meta_client_op *op, rt_err err,

@@ -15,7 +15,7 @@ struct files {
     const char *type;  // NULL: all types
     unsigned shard_count;
     struct rt_buf journals, entry_logs, indexes;  // names
-    struct bookie_json json;
+    json_t *json;
     rt_err err;
     struct rt_why why;
 };
@@ -47,8 +47,7 @@ static bool is_wanted(const struct files *files, const char *type) {
 }
 
 static void file_names_add(struct files *files, const char *label, struct rt_buf *names) {
-    rt_buf_append(names, RT_BYTES("", 1));  // so that an empty list is "" and not null
-    bookie_json_text(&files->json, rt_bytes_of(label), RT_BYTES(names->data, names->size - 1));
+    rt_json_set_text(files->json, label, rt_buf_bytes(names));
     rt_buf_fini(names);
 }
 
@@ -74,8 +73,8 @@ static void files_run(struct rt_work *work) {
 
 static void files_ran(struct rt_work *work) {
     struct files *files = rt_container_of(work, struct files, work);
-    if (!files->err) return bookie_admin_reply(files->request, &files->json);
-    rt_buf_fini(&files->json.text);
+    if (!files->err) return bookie_admin_reply(files->request, files->json);
+    json_decref(files->json);
     rt_http_reply_reason(files->request, 500, files->why.text);
 }
 
@@ -84,6 +83,6 @@ void bookie_admin_list_files(struct rt_http_request *request) {
     files->request = request;
     files->type = rt_http_query(request, "file_type");
     files->shard_count = bookie_admin_node(request)->shard_count;
-    bookie_json_begin(&files->json);
+    files->json = json_object();
     rt_work_submit(&files->work, rt_http_loop(request), files_run, files_ran, "bookie.files");
 }

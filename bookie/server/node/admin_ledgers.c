@@ -75,7 +75,7 @@ static void ledger_add(struct listing *listing, int64_t ledger, struct rt_bytes 
     rt_buf_print(&listing->out, "%s\n  \"%" PRId64 "\" : ", listing->has_member ? "," : "", ledger);
     listing->has_member = true;
     if (text.data)
-        bookie_json_string(&listing->out, text);
+        rt_json_print_string(text, &listing->out);
     else
         rt_buf_print(&listing->out, "null");
 }
@@ -248,11 +248,10 @@ static void ledger_metadata_read(struct meta_client_op *op, rt_err err,
     if (metadata_text(ledger_call->request, reply->body.data, &text, &why)) {
         rt_http_reply_reason(ledger_call->request, 500, why.text);
     } else {
-        struct bookie_json json;
         snprintf(id, sizeof(id), "%" PRId64, ledger_call->ledger);
-        bookie_json_begin(&json);
-        bookie_json_text(&json, rt_bytes_of(id), rt_buf_bytes(&text));
-        bookie_admin_reply(ledger_call->request, &json);
+        json_t *json = json_object();
+        rt_json_set_text(json, id, rt_buf_bytes(&text));
+        bookie_admin_reply(ledger_call->request, json);
     }
     rt_buf_fini(&text);
 }

@@ -57,7 +57,7 @@ static void mark_print(struct marks *marks, int64_t ledger,
     rt_buf_print(out, "%s\n  \"%" PRId64 "\" : [ ", comma, ledger);
     for (size_t i = 0; i < mark->bookie_count; i++) {
         rt_buf_print(out, i > 0 ? ", " : "");
-        bookie_json_string(out, mark->bookies[i]);
+        rt_json_print_string(mark->bookies[i], out);
     }
     rt_buf_print(out, " ]");
 }

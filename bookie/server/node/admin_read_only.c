@@ -9,10 +9,9 @@ struct mode_change {
 };
 
 void bookie_admin_get_read_only(struct rt_http_request *request) {
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "readOnly", bookie_node_is_read_only(bookie_admin_node(request)));
-    bookie_admin_reply(request, &json);
+    json_t *json = json_object();
+    rt_json_set_bool(json, "readOnly", bookie_node_is_read_only(bookie_admin_node(request)));
+    bookie_admin_reply(request, json);
 }
 
 void bookie_node_mode_changes_reply(struct bookie_node *node) {

@@ -79,10 +79,9 @@ static void node_write(struct recovery_call *call) {
 // STATUS: auto-recovery is enabled unless the node `disable` exists
 
 static void status_reply(struct recovery_call *call, bool is_enabled) {
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "enabled", is_enabled);
-    bookie_admin_reply(call->request, &json);
+    json_t *json = json_object();
+    rt_json_set_bool(json, "enabled", is_enabled);
+    bookie_admin_reply(call->request, json);
 }
 
 static void status_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {

@@ -5,20 +5,16 @@ struct bookie_node *bookie_admin_node(const struct rt_http_request *request) {
     return rt_container_of(rt_http_owner(request), struct bookie_node, http_owner);
 }
 
-void bookie_admin_reply(struct rt_http_request *request, struct bookie_json *json) {
-    bookie_json_end(json);
-    struct rt_buf text = json->text;
-    // `json` may be in the request's arena, which is freed by the reply.
-    json->text = (struct rt_buf){0};
+void bookie_admin_reply(struct rt_http_request *request, json_t *json) {
+    struct rt_buf text = {0};
+    rt_json_print_indented(json, &text);
+    json_decref(json);
     rt_http_reply(request, 200, "application/json", rt_buf_bytes(&text));
     rt_buf_fini(&text);
 }
 
 void bookie_admin_say(struct rt_http_request *request, const char *text) {
-    struct rt_buf out = {0};
-    bookie_json_string(&out, rt_bytes_of(text));
-    rt_http_reply(request, 200, "application/json", rt_buf_bytes(&out));
-    rt_buf_fini(&out);
+    bookie_admin_reply(request, rt_json_string(rt_bytes_of(text)));
 }
 
 void *bookie_admin_visit_new(struct rt_http_request *request, size_t size,

@@ -21,11 +21,10 @@ struct sanity {
 };
 
 static void reply(struct rt_http_request *request, bool has_passed, bool read_only) {
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "passed", has_passed);
-    bookie_json_truth(&json, "readOnly", read_only);
-    bookie_admin_reply(request, &json);
+    json_t *json = json_object();
+    rt_json_set_bool(json, "passed", has_passed);
+    rt_json_set_bool(json, "readOnly", read_only);
+    bookie_admin_reply(request, json);
 }
 
 static void next_check(struct rt_task *task);

@@ -76,10 +76,9 @@ static struct rt_bytes truth_text(bool value) {
 
 static void gc_reply(struct bookie_visit *visit) {
     const struct upkeep_call *call = call_of(visit);
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_text(&json, RT_BYTES_LITERAL("is_in_force_gc"), truth_text(call->status.is_forced));
-    bookie_admin_reply(call->base.request, &json);
+    json_t *json = json_object();
+    rt_json_set_text(json, "is_in_force_gc", truth_text(call->status.is_forced));
+    bookie_admin_reply(call->base.request, json);
 }
 
 void bookie_admin_gc(struct rt_http_request *request) {
@@ -90,37 +89,29 @@ void bookie_admin_gc(struct rt_http_request *request) {
 static void details_reply(struct bookie_visit *visit) {
     struct rt_http_request *request = call_of(visit)->base.request;
     const struct bookie_upkeep_status status = call_of(visit)->status;
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "forceCompacting", status.is_forced);
-    bookie_json_truth(&json, "majorCompacting", status.is_compacting_major);
-    bookie_json_truth(&json, "minorCompacting", status.is_compacting_minor);
-    bookie_json_number(&json, "lastMajorCompactionTime", (int64_t)status.major_ms);
-    bookie_json_number(&json, "lastMinorCompactionTime", (int64_t)status.minor_ms);
-    bookie_json_number(&json, "majorCompactionCounter", (int64_t)status.majors);
-    bookie_json_number(&json, "minorCompactionCounter", (int64_t)status.minors);
+    json_t *json = json_object();
+    rt_json_set_bool(json, "forceCompacting", status.is_forced);
+    rt_json_set_bool(json, "majorCompacting", status.is_compacting_major);
+    rt_json_set_bool(json, "minorCompacting", status.is_compacting_minor);
+    rt_json_set_number(json, "lastMajorCompactionTime", (int64_t)status.major_ms);
+    rt_json_set_number(json, "lastMinorCompactionTime", (int64_t)status.minor_ms);
+    rt_json_set_number(json, "majorCompactionCounter", (int64_t)status.majors);
+    rt_json_set_number(json, "minorCompactionCounter", (int64_t)status.minors);
     // Members that BookKeeper does not have.
-    bookie_json_truth(&json, "collecting", status.is_collecting);
-    bookie_json_number(&json, "lastCollectionTime", (int64_t)status.collected_ms);
-    bookie_json_number(&json, "collectionCounter", (int64_t)status.collections);
-    bookie_json_number(&json, "failedCollectionCounter", (int64_t)status.failed_collections);
-    bookie_json_number(&json, "deletedLedgers", (int64_t)status.deleted_ledgers);
-    bookie_json_number(&json, "freedBytes", (int64_t)status.freed_bytes);
-    bookie_json_truth(&json, "scrubbing", status.is_scrubbing);
-    bookie_json_number(&json, "scrubbedBytes", (int64_t)status.scrubbed_bytes);
-    bookie_json_number(&json, "damagedRanges", (int64_t)status.damaged_ranges);
-    bookie_json_number(&json, "mendedRanges", (int64_t)status.mended_ranges);
-    bookie_json_number(&json, "lostRanges", (int64_t)status.lost_ranges);
-    bookie_json_number(&json, "fetchedEntries", (int64_t)status.fetched_entries);
-    bookie_json_truth(&json, "inDoubt", status.is_in_doubt);
-    bookie_json_end(&json);
-    struct rt_buf list = {0};
-    rt_buf_print(&list, "[ ");
-    rt_buf_append(&list, rt_buf_bytes(&json.text));
-    rt_buf_print(&list, " ]");
-    rt_http_reply(request, 200, "application/json", rt_buf_bytes(&list));
-    rt_buf_fini(&list);
-    rt_buf_fini(&json.text);
+    rt_json_set_bool(json, "collecting", status.is_collecting);
+    rt_json_set_number(json, "lastCollectionTime", (int64_t)status.collected_ms);
+    rt_json_set_number(json, "collectionCounter", (int64_t)status.collections);
+    rt_json_set_number(json, "failedCollectionCounter", (int64_t)status.failed_collections);
+    rt_json_set_number(json, "deletedLedgers", (int64_t)status.deleted_ledgers);
+    rt_json_set_number(json, "freedBytes", (int64_t)status.freed_bytes);
+    rt_json_set_bool(json, "scrubbing", status.is_scrubbing);
+    rt_json_set_number(json, "scrubbedBytes", (int64_t)status.scrubbed_bytes);
+    rt_json_set_number(json, "damagedRanges", (int64_t)status.damaged_ranges);
+    rt_json_set_number(json, "mendedRanges", (int64_t)status.mended_ranges);
+    rt_json_set_number(json, "lostRanges", (int64_t)status.lost_ranges);
+    rt_json_set_number(json, "fetchedEntries", (int64_t)status.fetched_entries);
+    rt_json_set_bool(json, "inDoubt", status.is_in_doubt);
+    bookie_admin_reply(request, json_pack("[o]", json));
 }
 
 void bookie_admin_gc_details(struct rt_http_request *request) {
@@ -164,13 +155,10 @@ void bookie_admin_force_gc(struct rt_http_request *request) {
 
 static void suspended_reply(struct bookie_visit *visit) {
     const struct upkeep_call *call = call_of(visit);
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_text(&json, RT_BYTES_LITERAL("isMajorGcSuspended"),
-                     truth_text(call->status.is_major_suspended));
-    bookie_json_text(&json, RT_BYTES_LITERAL("isMinorGcSuspended"),
-                     truth_text(call->status.is_minor_suspended));
-    bookie_admin_reply(call->base.request, &json);
+    json_t *json = json_object();
+    rt_json_set_text(json, "isMajorGcSuspended", truth_text(call->status.is_major_suspended));
+    rt_json_set_text(json, "isMinorGcSuspended", truth_text(call->status.is_minor_suspended));
+    bookie_admin_reply(call->base.request, json);
 }
 
 void bookie_admin_suspended(struct rt_http_request *request) {

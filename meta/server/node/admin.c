@@ -17,72 +17,60 @@ static struct meta_node *node_of(const struct rt_http_request *request) {
 
 // THE CLUSTER
 
-static void object_reply(struct rt_http_request *request, struct rt_buf *out) {
-    rt_buf_append(out, RT_BYTES_LITERAL("\n}\n"));
-    rt_http_reply(request, 200, "application/json", rt_buf_bytes(out));
-    rt_buf_fini(out);
-}
-
 static const char *role_text(unsigned roles) {
     if (roles & RAFT_VOTER) return "participant";
     return roles & RAFT_LEARNER ? "observer" : "leaving";
 }
 
 // isConnected says whether this server and the member are connected.
-static void members_print(const struct meta_node *node, struct rt_buf *out) {
+static void members_reply(struct rt_http_request *request, json_t *json) {
+    const struct meta_node *node = node_of(request);
     const struct raft_config *config = meta_replica_config(node->replica);
     uint64_t own = node->options.config->node_id;
-    rt_buf_append(out, RT_BYTES_LITERAL("\"members\" : ["));
+    json_t *list = rt_json_set(json, RT_BYTES_LITERAL("members"), json_array());
     for (unsigned i = 0; config && i < config->count; i++) {
         const struct raft_member *member = &config->members[i];
         struct raft_peer_status peer = {0};
         struct meta_peer_facts facts;
         bool is_connected =
             member->id == own || meta_replica_peer_facts(node->replica, member->id, &facts);
-        rt_buf_print(out, "%s\n    {\"id\" : %" PRIu64 ", \"role\" : \"%s\", \"address\" : ",
-                     i ? "," : "", member->id, role_text(member->roles));
-        meta_json_quote(out, rt_bytes_of(member->address));
-        rt_buf_print(out, ", \"isConnected\" : %s", is_connected ? "true" : "false");
+        json_t *item = json_pack(
+            "{s:I,s:s,s:o,s:b}", "id", (json_int_t)member->id, "role", role_text(member->roles),
+            "address", rt_json_string(rt_bytes_of(member->address)), "isConnected", is_connected);
         if (meta_replica_peer_status(node->replica, member->id, &peer))
-            rt_buf_print(out, ", \"match\" : %" PRIu64, peer.match);
-        rt_buf_append(out, RT_BYTES_LITERAL("}"));
+            rt_json_set_number(item, "match", (int64_t)peer.match);
+        json_array_append_new(list, item);
     }
-    rt_buf_append(out, RT_BYTES_LITERAL("\n  ]"));
+    meta_json_send(request, 200, json);
 }
 
 static void get_status(struct rt_http_request *request) {
     struct meta_node *node = node_of(request);
     struct meta_replica_status status;
     struct meta_store_totals totals = meta_replica_totals(node->replica);
-    struct rt_buf out = {0};
+    json_t *json = json_object();
     meta_replica_status(node->replica, &status);
-    rt_buf_print(&out,
-                 "{\n  \"id\" : %" PRIu64 ",\n  \"role\" : \"%s\",\n  \"term\" : %" PRIu64
-                 ",\n  \"leader\" : %" PRIu64 ",\n  \"serving\" : %s",
-                 status.raft.id, raft_role_name(status.raft.role), status.raft.term,
-                 status.raft.leader, status.is_serving ? "true" : "false");
-    rt_buf_print(&out,
-                 ",\n  \"cluster\" : \"%016" PRIx64 "\",\n  \"last\" : %" PRIu64
-                 ",\n  \"commit\" : %" PRIu64 ",\n  \"applied\" : %" PRIu64
-                 ",\n  \"snapshot\" : %" PRIu64 ",\n  \"peersConnected\" : %u",
-                 status.cluster, status.raft.last, status.raft.commit, totals.applied.index,
-                 status.raft.snapshot.index, status.peers_connected);
-    rt_buf_print(&out,
-                 ",\n  \"znodes\" : %" PRIu64
-                 ",\n  \"sessions\" : %zu,\n  \"digest\" : \"%016" PRIx64 "\"",
-                 totals.nodes, meta_replica_session_count(node->replica), totals.digest);
-    rt_buf_append(&out, RT_BYTES_LITERAL(",\n  "));
-    members_print(node, &out);
-    object_reply(request, &out);
+    rt_json_set_number(json, "id", (int64_t)status.raft.id);
+    rt_json_set_text(json, "role", rt_bytes_of(raft_role_name(status.raft.role)));
+    rt_json_set_number(json, "term", (int64_t)status.raft.term);
+    rt_json_set_number(json, "leader", (int64_t)status.raft.leader);
+    rt_json_set_bool(json, "serving", status.is_serving);
+    json_object_set_new(json, "cluster", json_sprintf("%016" PRIx64, status.cluster));
+    rt_json_set_number(json, "last", (int64_t)status.raft.last);
+    rt_json_set_number(json, "commit", (int64_t)status.raft.commit);
+    rt_json_set_number(json, "applied", (int64_t)totals.applied.index);
+    rt_json_set_number(json, "snapshot", (int64_t)status.raft.snapshot.index);
+    rt_json_set_number(json, "peersConnected", status.peers_connected);
+    rt_json_set_number(json, "znodes", (int64_t)totals.nodes);
+    rt_json_set_number(json, "sessions", (int64_t)meta_replica_session_count(node->replica));
+    json_object_set_new(json, "digest", json_sprintf("%016" PRIx64, totals.digest));
+    members_reply(request, json);
 }
 
 static void get_members(struct rt_http_request *request) {
     struct meta_node *node = node_of(request);
     const struct raft_config *config = meta_replica_config(node->replica);
-    struct rt_buf out = {0};
-    rt_buf_print(&out, "{\n  \"version\" : %" PRIu64 ",\n  ", config ? config->index : 0);
-    members_print(node, &out);
-    object_reply(request, &out);
+    members_reply(request, json_pack("{s:I}", "version", (json_int_t)(config ? config->index : 0)));
 }
 
 static void done_reply(struct rt_http_request *request, rt_err err, const char *why) {

@@ -31,7 +31,7 @@ static void answered(struct meta_member_request *request) {
     struct rt_buf out = {0};
     rt_buf_print(&out, "{\"ok\" : %s, \"state\" : \"%s\", \"step\" : ",
                  answer->state == META_MEMBER_DONE ? "true" : "false", names[answer->state]);
-    meta_json_quote(&out, rt_bytes_of(answer->text));
+    rt_json_print_string(rt_bytes_of(answer->text), &out);
     rt_buf_print(&out, ", \"leader\" : %" PRIu64 "}\n", answer->leader);
     rt_http_reply(asked->http, statuses[answer->state], "application/json", rt_buf_bytes(&out));
     rt_buf_fini(&out);

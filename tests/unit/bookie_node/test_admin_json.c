@@ -4,6 +4,7 @@
 
 #include "bookie/server/integrity/ledger_tree.h"
 #include "bookie/server/node/admin_json.h"
+#include "runtime/json/write.h"
 
 static bool flags_read(const char *body, struct bookie_json_flag flags[2]) {
     flags[0] = (struct bookie_json_flag){.name = "one"};
@@ -12,27 +13,19 @@ static bool flags_read(const char *body, struct bookie_json_flag flags[2]) {
 }
 
 Test(bookie_node_admin, json_is_formatted_as_in_bookkeeper) {
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_truth(&json, "readOnly", false);
-    bookie_json_number(&json, "free", -7);
-    bookie_json_text(&json, RT_BYTES_LITERAL("a\"b"), RT_BYTES_LITERAL("tab\t\\"));
-    bookie_json_text(&json, RT_BYTES_LITERAL("none"), (struct rt_bytes){0});
-    bookie_json_end(&json);
-    rt_buf_append(&json.text, RT_BYTES("", 1));
-    cr_assert_str_eq(
-        (const char *)json.text.data,
-        "{\n  \"readOnly\" : false,\n  \"free\" : -7,\n  \"a\\\"b\" : \"tab\\u0009\\\\\",\n"
-        "  \"none\" : null\n}");
-    rt_buf_fini(&json.text);
-}
-
-Test(bookie_node_admin, an_empty_json_object_is_one_line) {
-    struct bookie_json json;
-    bookie_json_begin(&json);
-    bookie_json_end(&json);
-    cr_assert(rt_bytes_equal(rt_buf_bytes(&json.text), RT_BYTES_LITERAL("{ }")));
-    rt_buf_fini(&json.text);
+    struct rt_buf text = {0};
+    json_t *json = json_pack("{s:n,s:{},s:[],s:[f,{s:i}]}", "none", "o", "e", "l", 0.1, "i", 1);
+    rt_json_set_bool(json, "readOnly", false);
+    rt_json_set_number(json, "free", -7);
+    rt_json_set(json, RT_BYTES_LITERAL("a\"\xff"), rt_json_string(RT_BYTES_LITERAL("\xc3\t\\")));
+    rt_json_print_indented(json, &text);
+    rt_buf_append(&text, RT_BYTES("", 1));
+    cr_assert_str_eq((const char *)text.data,
+                     "{\n  \"none\" : null,\n  \"o\" : { },\n  \"e\" : [ ],\n"
+                     "  \"l\" : [ 0.1, {\n    \"i\" : 1\n  } ],\n  \"readOnly\" : false,\n"
+                     "  \"free\" : -7,\n  \"a\\\"\ufffd\" : \"\ufffd\\t\\\\\"\n}");
+    rt_buf_fini(&text);
+    json_decref(json);
 }
 
 Test(bookie_node_admin, flags_in_requests_may_be_json_booleans_or_strings) {
@@ -40,6 +33,7 @@ Test(bookie_node_admin, flags_in_requests_may_be_json_booleans_or_strings) {
     cr_assert(flags_read(" { \"one\" : true,\n\"other\":false, \"two\":\"false\" } ", flags));
     cr_assert(flags[0].is_given && flags[0].value);
     cr_assert(flags[1].is_given && !flags[1].value);
+    cr_assert(flags_read("{\"\\u006fne\":true}", flags) && flags[0].value);
     cr_assert(flags_read("", flags) && !flags[0].is_given);
     cr_assert(flags_read("{}", flags) && !flags[1].is_given);
 }
@@ -56,8 +50,7 @@ Test(bookie_node_admin, requests_that_are_not_objects_of_flags_are_refused) {
                                          "{\"one\":true,}",
                                          "{\"one\":true}x",
                                          "{one:true}",
-                                         "{\"one:true}",
-                                         "{\"o\\\"ne\":true}"};
+                                         "{\"one:true}"};
     struct bookie_json_flag flags[2];
     for (size_t i = 0; i < sizeof(bodies) / sizeof(bodies[0]); i++)
         cr_assert_not(flags_read(bodies[i], flags), "%s", bodies[i]);

@@ -48,14 +48,22 @@ Test(cli_print, a_truncated_entry_is_printed_as_hex) {
     }
 }
 
+static const char *json_text_of(const json_t *json, struct rt_buf *out) {
+    rt_buf_clear(out);
+    rt_json_print(json, out);
+    return text_of(out);
+}
+
 Test(cli_print, the_json_form_of_an_entry_contains_all_its_bytes) {
     uint8_t entry[256];
-    struct zk_json json = {.has_field = false};
-    entry_print_json(RT_BYTES(entry, entry_make(entry, "x")), &json);
-    const char *text = text_of(&json.text);
+    json_t *json = json_object();
+    struct rt_buf out = {0};
+    entry_print_json(RT_BYTES(entry, entry_make(entry, "x")), json);
+    const char *text = json_text_of(json, &out);
     cr_assert_not_null(strstr(text, "\"ledgerId\":7,\"entryId\":41,\"lastAddConfirmed\":40"));
     cr_assert_not_null(strstr(text, "\"storedBytes\":33,\"entry\":\"AAAAAAAAAAcAAAAAAAAAKQ"));
-    rt_buf_fini(&json.text);
+    rt_buf_fini(&out);
+    json_decref(json);
 }
 
 // LEDGERS
@@ -91,32 +99,36 @@ Test(cli_print, a_printed_ledger_shows_its_ensembles_and_hides_its_password) {
 }
 
 Test(cli_print, the_json_form_of_a_ledger_has_all_its_metadata_but_no_password) {
-    struct zk_json json = {.has_field = false};
-    ledger_print_json(9, &ledger, &json);
+    json_t *json = json_object();
+    struct rt_buf out = {0};
+    ledger_print_json(9, &ledger, json);
     cr_assert_str_eq(
-        text_of(&json.text),
-        "\"ledgerId\":9,\"state\":\"CLOSED\",\"lastEntryId\":120,\"length\":5000,\"ensembleSize\":"
+        json_text_of(json, &out),
+        "{\"ledgerId\":9,\"state\":\"CLOSED\",\"lastEntryId\":120,\"length\":5000,\"ensembleSize\":"
         "2,"
         "\"writeQuorumSize\":2,\"ackQuorumSize\":1,\"digestType\":\"CRC32C\","
         "\"metadataFormatVersion\":3,\"customMetadata\":{\"application\":\"pul\\u0001sar\"},"
-        "\"ensembles\":{\"0\":[\"a:1\",\"b:1\"],\"100\":[\"a:1\",\"b:1\"]}");
-    rt_buf_fini(&json.text);
+        "\"ensembles\":{\"0\":[\"a:1\",\"b:1\"],\"100\":[\"a:1\",\"b:1\"]}}");
+    rt_buf_fini(&out);
+    json_decref(json);
 }
 
 // JSON
 
 Test(cli_print, json_names_taken_from_data_are_escaped_and_not_truncated) {
-    struct zk_json json = {.has_field = false};
+    json_t *json = json_object();
+    struct rt_buf out = {0};
     char name[301] = {0};
     memset(name, 'n', sizeof(name) - 1);
-    zk_json_pair(&json, RT_BYTES_LITERAL("a\"b\\\n"), RT_BYTES_LITERAL("1"));
-    zk_json_pair(&json, RT_BYTES_LITERAL("\xff\xc3\xa9\xc3"), RT_BYTES_LITERAL("\xff"));
-    cr_assert_str_eq(text_of(&json.text),
-                     "\"a\\\"b\\\\\\u000a\":\"1\","
-                     "\"\\ufffd\xc3\xa9\\ufffdBase64\":\"/w==\"");
-    rt_buf_clear(&json.text);
-    zk_json_pair(&json, rt_bytes_of(name), RT_BYTES_LITERAL("\xff"));
-    cr_assert_not_null(strstr(text_of(&json.text), "nnnBase64\":"));
-    cr_assert_gt(json.text.size, 300);
-    rt_buf_fini(&json.text);
+    zk_json_pair(json, RT_BYTES_LITERAL("a\"b\\\n"), RT_BYTES_LITERAL("1"));
+    zk_json_pair(json, RT_BYTES_LITERAL("\xff\xc3\xa9\xc3"), RT_BYTES_LITERAL("\xff"));
+    cr_assert_str_eq(json_text_of(json, &out),
+                     "{\"a\\\"b\\\\\\n\":\"1\","
+                     "\"\ufffd\xc3\xa9\ufffdBase64\":\"/w==\"}");
+    json_object_clear(json);
+    zk_json_pair(json, rt_bytes_of(name), RT_BYTES_LITERAL("\xff"));
+    cr_assert_not_null(strstr(json_text_of(json, &out), "nnnBase64\":"));
+    cr_assert_gt(out.size, 300);
+    rt_buf_fini(&out);
+    json_decref(json);
 }

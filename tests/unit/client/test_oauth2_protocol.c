@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "client/oauth2_protocol.h"
-#include "runtime/text/json_reader.h"
+#include "runtime/json/find.h"
 
 static struct rt_arena arena;
 static struct oauth2_settings settings;
@@ -50,9 +50,10 @@ Test(client_oauth2, an_answer_needs_a_token_that_fits_into_a_header) {
 }
 
 Test(client_oauth2, escapes_in_a_secret_become_utf8) {
-    const char *text = rt_json_find_member(
-        RT_BYTES_LITERAL("{\"s\":\"\\u00e4\\ud83d\\ude00\\ud83d\\/\"}"), "s", &arena);
-    cr_expect_str_eq(text, "\xc3\xa4\xf0\x9f\x98\x80\xef\xbf\xbd/");
+    const char *text =
+        rt_json_find_member(RT_BYTES_LITERAL("{\"s\":\"\\u00e4\\ud83d\\ude00\\/\"}"), "s", &arena);
+    cr_expect_str_eq(text, "\xc3\xa4\xf0\x9f\x98\x80/");
+    cr_expect_null(rt_json_find_member(RT_BYTES_LITERAL("{\"s\":\"\\ud83d\"}"), "s", &arena));
     cr_expect_null(rt_json_find_member(RT_BYTES_LITERAL("{\"s\":\"a\\u0000b\"}"), "s", &arena));
     cr_expect_null(rt_json_find_member(RT_BYTES_LITERAL("{\"s\":\"a\""), "s", &arena));
     rt_arena_fini(&arena);

@@ -202,7 +202,7 @@ Test(meta_node_admin, settings_are_shown_without_secrets) {
     check_has(answer, "\"jute.maxbuffer\" : ");
     cr_assert_null(strstr(answer, "hush"));
     answer = ask("GET", "/commands/icfg");
-    check_has(answer, "\"initial_configuration\" : \"dataDir=data\\u000aclientPort=2181\\u000a");
+    check_has(answer, "\"initial_configuration\" : \"dataDir=data\\nclientPort=2181\\n");
     cr_assert_null(strstr(answer, "hush"));
     close_sim();
 }
@@ -249,8 +249,8 @@ Test(meta_node_admin, hash_and_last_snapshot_commands_describe_the_stored_data) 
     rt_post(rt_machine_loop(f.machine, 0), &f.task);
     rt_sim_run_for(f.sim, RT_NS_PER_S);
     const char *answer = ask("GET", "/commands/hash");
-    check_has(answer, "{ \"zxid\" : 128, \"digest_version\" : 1, \"digest\" : ");
-    check_has(answer, "{ \"zxid\" : 256, ");
+    check_has(answer, "\"zxid\" : 128,\n    \"digest_version\" : 1,\n    \"digest\" : ");
+    check_has(answer, "\"zxid\" : 256,");
     check_has(ask("POST", "/meta/snapshot"), "{\"ok\" : true}");
     rt_sim_run_for(f.sim, 5 * RT_NS_PER_S);
     answer = ask("GET", "/commands/last_snapshot");
@@ -295,10 +295,10 @@ Test(meta_node_admin, status_and_members_name_the_leader) {
     check_has(answer, "\"leader\" : 1");
     check_has(answer, "\"serving\" : true");
     check_has(answer, "\"sessions\" : 0");
-    check_has(answer, "{\"id\" : 1, \"role\" : \"participant\"");
+    check_has(answer, "\"id\" : 1,\n    \"role\" : \"participant\"");
     check_has(answer, "\"isConnected\" : true");
     answer = ask("GET", "/meta/members");
-    check_has(answer, "{\"id\" : 1, \"role\" : \"participant\"");
+    check_has(answer, "\"id\" : 1,\n    \"role\" : \"participant\"");
     close_sim();
 }
 
@@ -368,7 +368,7 @@ Test(meta_node_admin, remote_requests_without_super_rights_change_nothing_and_se
     check_has(ask("GET", "/commands/ruok"), "200 OK");
     check_has(ask("GET", "/commands/mntr"), "\"znode_count\" : ");
     check_has(ask("GET", "/meta/status"), "200 OK");
-    check_has(ask("GET", "/meta/members"), "{\"id\" : 1, \"role\" : \"participant\"");
+    check_has(ask("GET", "/meta/members"), "\"id\" : 1,\n    \"role\" : \"participant\"");
     cr_assert_null(strstr(f.answer, "\"id\" : 7"));
     close_sim();
 }

@@ -1,26 +1,27 @@
-#include "runtime/text/json_reader.h"
+#include "proto/rocketmq/json_reader.h"
 
-#include "runtime/mem.h"
+#include <string.h>
+
 #include "runtime/text/hex.h"
 #include "runtime/utf8.h"
 
 enum { DEPTH_MAX = 32, HEX_DIGITS = 4 };
 
-int rt_json_peek(struct rt_json_reader *reader) {
+int rocketmq_json_peek(struct rocketmq_json_reader *reader) {
     while (reader->rest.size && memchr(" \t\r\n", reader->rest.data[0], 4))
         reader->rest = rt_bytes_skip(reader->rest, 1);
     return reader->rest.size ? reader->rest.data[0] : -1;
 }
 
-static bool skip_byte(struct rt_json_reader *reader, int c) {
-    if (rt_json_peek(reader) != c) return false;
+static bool skip_byte(struct rocketmq_json_reader *reader, int c) {
+    if (rocketmq_json_peek(reader) != c) return false;
     reader->rest = rt_bytes_skip(reader->rest, 1);
     return true;
 }
 
 // STRINGS
 
-static bool hex_read(struct rt_json_reader *reader, unsigned *value) {
+static bool hex_read(struct rocketmq_json_reader *reader, unsigned *value) {
     *value = 0;
     if (reader->rest.size < HEX_DIGITS) return false;
     for (unsigned i = 0; i < HEX_DIGITS; i++) {
@@ -33,10 +34,10 @@ static bool hex_read(struct rt_json_reader *reader, unsigned *value) {
 }
 
 // Reads the digits of \u, and the escape behind them if the two are a surrogate pair.
-static bool code_read(struct rt_json_reader *reader, unsigned *code) {
+static bool code_read(struct rocketmq_json_reader *reader, unsigned *code) {
     if (!hex_read(reader, code)) return false;
     if (*code < 0xd800 || *code > 0xdfff) return true;
-    struct rt_json_reader second = {.rest = rt_bytes_skip(reader->rest, 2)};
+    struct rocketmq_json_reader second = {.rest = rt_bytes_skip(reader->rest, 2)};
     unsigned low = 0;
     bool is_pair = *code < 0xdc00 && rt_bytes_starts_with(reader->rest, RT_BYTES_LITERAL("\\u")) &&
                    hex_read(&second, &low) && low >= 0xdc00 && low <= 0xdfff;
@@ -45,7 +46,7 @@ static bool code_read(struct rt_json_reader *reader, unsigned *code) {
     return true;
 }
 
-static bool escape_read(struct rt_json_reader *reader, uint8_t *out, size_t *size) {
+static bool escape_read(struct rocketmq_json_reader *reader, uint8_t *out, size_t *size) {
     static const char names[] = "\"\\/bfnrt", values[] = "\"\\/\b\f\n\r\t";
     unsigned code;
     if (!reader->rest.size) return false;
@@ -62,7 +63,7 @@ static bool escape_read(struct rt_json_reader *reader, uint8_t *out, size_t *siz
     return true;
 }
 
-bool rt_json_read_string(struct rt_json_reader *reader, struct rt_bytes *text) {
+bool rocketmq_json_read_string(struct rocketmq_json_reader *reader, struct rt_bytes *text) {
     if (!skip_byte(reader, '"')) return false;
     // An escape sequence is never shorter than its value, so the raw length is enough.
     size_t size = 0, most = 0;
@@ -86,25 +87,27 @@ bool rt_json_read_string(struct rt_json_reader *reader, struct rt_bytes *text) {
 
 // VALUES
 
-bool rt_json_read_object(struct rt_json_reader *reader, rt_json_member_fn *member) {
+bool rocketmq_json_read_object(struct rocketmq_json_reader *reader,
+                               rocketmq_json_member_fn *member) {
     struct rt_bytes name;
     if (!skip_byte(reader, '{')) return false;
     if (skip_byte(reader, '}')) return true;
     do {
-        if (!rt_json_read_string(reader, &name) || !skip_byte(reader, ':') || !member(reader, name))
+        if (!rocketmq_json_read_string(reader, &name) || !skip_byte(reader, ':') ||
+            !member(reader, name))
             return false;
     } while (skip_byte(reader, ','));
     return skip_byte(reader, '}');
 }
 
-bool rt_json_skip_value(struct rt_json_reader *reader) {
+bool rocketmq_json_skip_value(struct rocketmq_json_reader *reader) {
     struct rt_bytes text;
     unsigned depth = 0;
     do {
-        int c = rt_json_peek(reader);
+        int c = rocketmq_json_peek(reader);
         if (c < 0) return false;
         if (c == '"') {
-            if (!rt_json_read_string(reader, &text)) return false;
+            if (!rocketmq_json_read_string(reader, &text)) return false;
             continue;
         }
         if (depth == 0 && (c == ',' || c == '}' || c == ']')) return false;
@@ -116,33 +119,4 @@ bool rt_json_skip_value(struct rt_json_reader *reader) {
             reader->rest = rt_bytes_skip(reader->rest, 1);
     } while (depth > 0);
     return true;
-}
-
-// ONE MEMBER
-
-struct search {
-    struct rt_json_reader reader;
-    struct rt_bytes name;
-    const char *found;
-};
-
-static bool member_compare(struct rt_json_reader *reader, struct rt_bytes name) {
-    struct search *search = rt_container_of(reader, struct search, reader);
-    int first = rt_json_peek(reader);
-    struct rt_bytes value = reader->rest;
-    bool is_number = first == '-' || (first >= '0' && first <= '9');
-    if (!rt_bytes_equal(name, search->name) || (first != '"' && !is_number))
-        return rt_json_skip_value(reader);
-    if (is_number ? !rt_json_skip_value(reader) : !rt_json_read_string(reader, &value))
-        return false;
-    if (is_number) value.size -= reader->rest.size;
-    search->found = memchr(value.data, 0, value.size) ? NULL : rt_arena_text(reader->arena, value);
-    return true;
-}
-
-const char *rt_json_find_member(struct rt_bytes json, const char *name, struct rt_arena *arena) {
-    struct search search = {.reader = {json, arena}, .name = rt_bytes_of(name)};
-    bool is_object =
-        rt_json_read_object(&search.reader, member_compare) && rt_json_peek(&search.reader) < 0;
-    return is_object ? search.found : NULL;
 }
