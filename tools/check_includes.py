@@ -11,8 +11,7 @@ from source import Report, load, root_from_arguments
 # The runtime's headers without port, clock or log: all that pure code may see.
 PURE = {f"runtime/{name}.h"
         for name in ("err", "bytes", "arena", "list", "mem", "planted", "random", "digest/crc32",
-                     "digest/crc32c", "digest/md5", "digest/sha1", "text/hex", "text/json_reader",
-                     "utf8")}
+                     "digest/crc32c", "digest/md5", "digest/sha1", "text/hex", "utf8")}
 
 # Module: what it may include beside itself. "pure" stands for the headers above.
 MAY_INCLUDE = {
@@ -124,6 +123,7 @@ DOORS = {
     "zstd*.h": ("runtime/codec.c", "runtime/compression/framing.c"),
     "jemalloc/*": ("runtime/*", "cli/*"),
     "jansson*.h": ("runtime/json/*", "broker/*", "cli/*", "k8s/keeper/*", "tests/*"),
+    "expat.h": ("broker/storage/objects/xml.c",),
     "yaml.h": ("cli/apply/document.c",),
     "curl/*": ("runtime/real/fetch_*",),
     "roaring/*": ("broker/*",),
@@ -139,7 +139,7 @@ DOORS = {
 SYSTEM_PREFIXES = ("sys/", "linux/", "netinet/", "arpa/", "net/", "bits/", "asm/")
 SYSTEM = {"alloca.h", "complex.h", "cpuid.h", "dirent.h", "dlfcn.h", "endian.h", "errno.h",
           "execinfo.h", "fcntl.h", "fenv.h", "fnmatch.h", "ftw.h", "getopt.h", "glob.h", "grp.h",
-          "ifaddrs.h", "immintrin.h", "libgen.h", "link.h", "locale.h", "malloc.h", "netdb.h",
+          "iconv.h", "ifaddrs.h", "immintrin.h", "libgen.h", "link.h", "locale.h", "malloc.h", "netdb.h",
           "nmmintrin.h", "arm_acle.h", "arm_neon.h", "poll.h", "pthread.h", "pwd.h", "regex.h",
           "sched.h", "semaphore.h", "setjmp.h", "signal.h", "spawn.h", "stdatomic.h", "strings.h",
           "syslog.h", "termios.h", "threads.h", "time.h", "ucontext.h", "unistd.h", "wchar.h",
