@@ -1,5 +1,6 @@
 // Events in the life of entries. The core and the features report them, and features that keep a
-// history listen (`happened` in part.h). A topic without such a feature pays one test for each.
+// history listen (`on_entry_event` in part.h). A topic without such a feature pays one test for
+// each.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_EVENTS_H

@@ -16,7 +16,7 @@
 #include "broker/topic/part.h"
 #include "broker/topic/subscription.h"
 
-// The state of the feature that splits batches (`splits` in part.h) begins with this. It tells
+// The state of the feature that splits batches (`split_batch` in part.h) begins with this. It tells
 // dispatch which entries go by the key of their own metadata, without a look at their messages.
 struct broker_trusted_keys {
     struct broker_part part;

@@ -1,9 +1,12 @@
-// Parts: features of topics that the core (topics, producers, subscriptions, dispatch) does not
-// know by name. Each feature is a row in the table of broker/parts/parts.h and plugs into the
-// moments of a topic's life that are declared here. broker/parts/README.md explains how to add one.
+// The hooks of topic features. A feature, such as deduplication, is a `struct broker_part_kind` in
+// the table of broker/parts/parts.h; the core (topics, producers, subscriptions, dispatch) does not
+// know it by name. Its state on one topic is a PART. broker/parts/README.md shows how to add one.
 //
-// All functions run on the topic's loop. Each may be NULL. They are called in the order of the
-// table.
+// Hooks run on the topic's loop, in the order of the table. Each may be NULL. A hook that takes a
+// `part`, and `is_chunk_needed`, is called only for topics that have this part. The others are
+// called for every topic, and may add the part with broker_part_add.
+//
+// An ORDINAL is the number of an entry (broker/storage/log/ledger_list.h).
 #ifndef GEMINGA_BROKER_TOPIC_PART_H
 #define GEMINGA_BROKER_TOPIC_PART_H
 
@@ -82,7 +85,7 @@ enum broker_publish_decision {
 enum broker_dispatch_decision {
     BROKER_DISPATCH_SEND,   // the next feature decides; it is sent if all say so
     BROKER_DISPATCH_SKIP,   // acknowledged without being sent
-    BROKER_DISPATCH_DEFER,  // dispatch goes on behind it; broker_subscription_due brings it back
+    BROKER_DISPATCH_DEFER,  // dispatch continues behind it; broker_subscription_due brings it back
     BROKER_DISPATCH_WAIT    // dispatch stops in front of it until broker_topic_wake
 };
 
@@ -93,80 +96,45 @@ struct broker_part_kind {
     // Bytes that the feature keeps with each publish and each producer (broker_publish_note).
     uint16_t publish_bytes, producer_bytes;
 
-    // LOOPS. The table of topics was made, or is about to be closed. What still has to end after
-    // `on_loop_stop` holds the table (broker_topics_hold).
+    // 1. THE EVENT LOOP
+
+    // The loop's table of topics was created. The feature may call broker_common_add.
     void (*on_loop_start)(struct broker_topics *topics);
+    // The table is about to close. Work that ends later keeps it open with broker_topics_hold.
     void (*on_loop_stop)(struct broker_common *common);
 
-    // ANY TOPIC, whether or not it has the part. These functions add it with broker_part_add.
-    // The managed ledger is open, and no feature or cursor is loaded. Returns true if the feature
-    // changes stored data of an earlier release; it then calls broker_topic_converted, later.
+    // 2. THE TOPIC LOADS
+
+    // The managed ledger is open, and no feature or cursor is loaded yet. Returns true if the
+    // feature converts stored data of an earlier release; it calls broker_topic_converted later.
     bool (*migrate_stored_data)(struct broker_topic *topic);
-    // The managed ledger is open. Loading waits until all holds are dropped (broker_topic_hold);
-    // broker_topic_fail lets it fail. `has_cursor`: the feature's cursor exists.
+    // The managed ledger is open. The feature may delay loading (broker_topic_hold) or fail it
+    // (broker_topic_fail). `has_cursor`: the feature's cursor exists.
     void (*on_topic_load)(struct broker_topic *topic, bool has_cursor);
     // The topic was loaded, or its settings or properties (properties.h) have changed.
     void (*on_settings_change)(struct broker_topic *topic);
-    // The topic has a new ledger, and the one before it is closed.
-    void (*on_ledger_rollover)(struct broker_topic *topic);
-    // A message of a transaction is about to be published.
-    void (*before_txn_publish)(struct broker_topic *topic);
+
+    // 3. A PRODUCER CONNECTS
+
     // A producer asks for admission.
     void (*before_producer_add)(struct broker_topic *topic, const struct broker_producer *producer);
-    // Whether a new producer is refused.
+    // Returns true, and fills `refusal`, to reject a new producer.
     bool (*reject_producer)(const struct broker_topic *topic,
                             const struct broker_producer *producer, struct broker_refusal *refusal);
-    // The cursor of a new subscription is about to be created, which the feature may delay
-    // (broker_cursor_creation_delay).
-    void (*before_cursor_create)(struct broker_topic *topic, struct rt_bytes subscription,
-                                 struct broker_cursor_change *change);
-    // A durable subscription was opened or created, or is about to be closed or deleted.
-    void (*on_subscription_open)(struct broker_subscription *subscription);
-    void (*before_subscription_close)(struct broker_subscription *subscription, bool deletes);
-    // A durable subscription was reset to another position, and delivers all entries behind it.
-    void (*on_cursor_reset)(struct broker_subscription *subscription);
-    // Whether a new consumer is refused. It may still fail to join for another reason.
-    bool (*reject_consumer)(const struct broker_subscription *subscription,
-                            const struct broker_consumer *consumer,
-                            enum broker_subscription_type type, struct broker_refusal *refusal);
-    // A consumer has joined its subscription.
-    void (*on_consumer_added)(struct broker_consumer *consumer);
-    // An entry is about to be sent to a consumer of this subscription.
-    enum broker_dispatch_decision (*filter_entry)(struct broker_subscription *subscription,
-                                                  const struct managed_entry *entry,
-                                                  const struct broker_entry_facts *facts);
-    bool filters_compacted;  // `filter_entry` is also asked about entries that a feature has read
-                             // (`override_read`)
-
-    // TOPICS WITH THE PART.
-    // The topic closes. It waits until all holds are dropped. `deletes`: the topic is deleted.
-    void (*on_topic_close)(struct broker_part *part, bool deletes);
-    void (*destroy)(struct broker_part *part);  // frees it: nothing is under way any more
-    // Whether the feature serves a client now, so that the topic counts as used.
-    bool (*is_in_use)(const struct broker_part *part);
-    // Called every two minutes (retentionCheckIntervalInSeconds).
-    void (*on_periodic_check)(struct broker_part *part);
-    // Entries up to the ordinal `*consumed` are about to be trimmed. Lowers it to the last entry
-    // that the feature does not need. Returns false if nothing may be trimmed now; the feature
-    // calls broker_topic_trim later.
-    bool (*limit_trim)(struct broker_part *part, uint64_t *consumed);
-    // Returns the ordinal up to which retention keeps no entry; 0: none. Cursors still keep theirs.
-    uint64_t (*last_discardable_entry)(const struct broker_part *part);
-    // All entries are about to be removed. Stores what the next owner of the topic would learn from
-    // them, then calls `done`. Returns false if there is nothing to store.
-    bool (*save_before_truncate)(struct broker_part *part, struct managed_op *op,
-                                 managed_op_done_fn *done);
-
-    // Producers. Whether it may be admitted now; if not, the feature calls broker_topic_admit
-    // later.
+    // Returns false to delay the producer's admission; the feature calls broker_topic_admit later.
     bool (*is_producer_ready)(struct broker_part *part, const struct broker_producer *producer);
+    // The producer was admitted.
     void (*on_producer_added)(struct broker_part *part, struct broker_producer *producer);
-    void (*on_producer_removed)(struct broker_part *part, struct broker_producer *producer);
 
-    // Publishing. The feature may replace a batch by `*pieces` (pieces.h), for each of which the
-    // next four functions are called. It may also let the batch wait.
+    // 4. AN ENTRY IS PUBLISHED
+
+    // A message of a transaction is about to be published.
+    void (*before_txn_publish)(struct broker_topic *topic);
+    // May replace a batch by `*pieces` (pieces.h), each of which passes the next four hooks, or let
+    // the batch wait.
     enum broker_publish_decision (*split_batch)(struct broker_part *part, struct rt_slice batch,
                                                 struct broker_pieces **pieces);
+    // Decides whether the entry is stored.
     enum broker_publish_decision (*check_publish)(struct broker_part *part,
                                                   struct broker_publish *publish,
                                                   struct rt_bytes entry);
@@ -174,90 +142,153 @@ struct broker_part_kind {
     struct rt_slice (*rewrite_entry)(struct broker_part *part, struct broker_publish *publish,
                                      struct rt_slice entry);
     // Appends protobuf fields to the broker entry metadata that is stored in front of the entry.
-    // That of all features fits into BROKER_ENTRY_HEADROOM.
+    // The fields of all features must fit into BROKER_ENTRY_HEADROOM.
     void (*add_entry_metadata)(struct broker_part *part, struct broker_publish *publish,
                                struct rt_writer *fields);
-    // The entry was stored, or not. Called for each entry that `check_publish` let go on, also if a
-    // later feature decided against it (RT_EREFUSED; then `rewrite_entry` and `add_entry_metadata`
-    // were not called).
+    // The append has ended with `err`. Called for each entry that `check_publish` let continue,
+    // also if a later feature decided against it: then `err` is RT_EREFUSED, and `rewrite_entry`
+    // and `add_entry_metadata` were not called.
     void (*on_append_done)(struct broker_part *part, struct broker_publish *publish, rt_err err);
-    // An entry of a non-persistent topic, for which the four functions above are not called.
+    // An entry is published to a non-persistent topic. Replaces the four hooks above.
     void (*on_nonpersistent_entry)(struct broker_part *part, const struct broker_entry_facts *facts,
                                    struct rt_slice entry);
+    // The topic has a new ledger, and the previous one is closed.
+    void (*on_ledger_rollover)(struct broker_topic *topic);
 
-    // Dispatch. Whether the subscription has to wait until broker_topic_wake.
+    // 5. A CONSUMER SUBSCRIBES
+
+    // The cursor of a new subscription is about to be created. The feature may delay that
+    // (broker_cursor_creation_delay).
+    void (*before_cursor_create)(struct broker_topic *topic, struct rt_bytes subscription,
+                                 struct broker_cursor_change *change);
+    // A durable subscription was opened or created.
+    void (*on_subscription_open)(struct broker_subscription *subscription);
+    // Returns true, and fills `refusal`, to reject a new consumer. After false the consumer may
+    // still fail to join for another reason.
+    bool (*reject_consumer)(const struct broker_subscription *subscription,
+                            const struct broker_consumer *consumer,
+                            enum broker_subscription_type type, struct broker_refusal *refusal);
+    // A consumer has joined its subscription.
+    void (*on_consumer_added)(struct broker_consumer *consumer);
+
+    // 6. DISPATCH READS ENTRIES
+
+    // More entries than before may be deliverable (broker_topic_wake).
+    void (*on_dispatch_wake)(struct broker_part *part);
+    // Returns true to pause the subscription until broker_topic_wake.
     bool (*is_dispatch_paused)(const struct broker_part *part,
                                const struct broker_subscription *subscription);
-    // Returns the first ordinal at or after `from` that the feature does not keep back. Called for
-    // subscriptions that share their entries, before they read new ones.
+    // A Shared or Key_Shared subscription has nothing to redeliver, and a consumer has permits. The
+    // feature may add entries that its `next_deliverable` has skipped to `subscription->again`.
+    void (*release_withheld)(struct broker_part *part, struct broker_subscription *subscription,
+                             uint64_t permits);
+    // A Shared subscription is about to read for a consumer with permits. The feature may exchange
+    // the entries in `subscription->again`, and take over new ones by advancing
+    // `subscription->next`.
+    void (*order_by_priority)(struct broker_part *part, struct broker_subscription *subscription);
+    // Returns the first ordinal at or after `from` that the feature does not withhold. Called
+    // before a Shared or Key_Shared subscription reads new entries.
     uint64_t (*next_deliverable)(struct broker_part *part,
                                  const struct broker_subscription *subscription, uint64_t from);
-    // Reads new entries from somewhere else than the topic's log, and returns true. Their ordinals
-    // ascend from read->first on, and may have gaps. Ordinal 0: no longer in the log (place.h). If
-    // it returns false, it may have moved read->first forward. `filter_entry` is not called for the
-    // entries.
+    // Returns true if the feature reads the new entries itself, from a source other than the
+    // topic's log. Their ordinals ascend from read->first on, and may have gaps; 0 means that the
+    // entry is no longer in the log (place.h). If it returns false, it may have advanced
+    // read->first.
     bool (*override_read)(struct broker_part *part, const struct broker_subscription *subscription,
                           struct managed_read *read, managed_read_done_fn *done);
-    // Consumers may get more entries than before (broker_topic_wake).
-    void (*on_dispatch_wake)(struct broker_part *part);
-    // Whether a consumer may not get this entry now, though it is not acknowledged. Dispatch goes
-    // on behind it. `*left`: messages of a batch that are not acknowledged, or NULL for all; the
-    // feature may replace it by fewer messages.
+
+    // 7. DISPATCH SENDS AN ENTRY
+
+    // Decides whether the subscription gets an entry that was read.
+    enum broker_dispatch_decision (*filter_entry)(struct broker_subscription *subscription,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts);
+    // True: `filter_entry` is also called for the entries of `override_read`.
+    bool filters_compacted;
+    // Returns true if no consumer may get this unacknowledged entry now; dispatch continues behind
+    // it. `*left`: the unacknowledged messages of a batch, or NULL for all. The feature may replace
+    // it by fewer messages.
     bool (*is_entry_withheld)(struct broker_part *part,
                               const struct broker_subscription *subscription, uint64_t ordinal,
                               const struct broker_batch_acks **left);
-    // Only for subscriptions with `is_filtered`, also of non-persistent topics. Whether a consumer
-    // gets the entry now. `*consumer` has permits; the feature may choose another one that has
-    // some. With Key_Shared it may be NULL, and the key decides.
+    // Decides whether `*consumer`, which has permits, gets the entry now. The feature may choose
+    // another consumer with permits. With Key_Shared it may be NULL, and the key decides. Called
+    // only for subscriptions with `is_filtered`, also of non-persistent topics.
     enum broker_dispatch_decision (*select_consumer)(struct broker_part *part,
                                                      struct broker_subscription *subscription,
                                                      const struct broker_delivery *delivery,
                                                      struct broker_consumer **consumer);
-    // The accepted entry is about to be sent. The feature may replace it in `delivery` by a smaller
-    // batch. Returns the messages of the entry that remain for other consumers, or NULL. All is
-    // valid until the next call.
+    // After `select_consumer`: may replace the entry in `delivery` by a smaller batch. Returns the
+    // messages that remain for other consumers, or NULL. Both are valid until the next call.
     const struct broker_batch_acks *(*filter_batch)(struct broker_part *part,
                                                     struct broker_consumer *consumer,
                                                     struct broker_delivery *delivery);
-    // A consumer is about to leave. It still has its pending entries.
-    void (*before_consumer_remove)(struct broker_part *part, struct broker_consumer *consumer);
-    // A subscription, durable or not, is about to be freed. Features remove their notes.
-    void (*before_subscription_free)(struct broker_part *part,
-                                     struct broker_subscription *subscription);
-    // An entry comes back, and is no longer pending. Returns true if the feature keeps it, and
-    // later features are not asked. Dispatch starts again at the mark-delete position when the last
-    // consumer has left, so `next_deliverable` or `is_entry_withheld` has to keep the entry back,
-    // too.
+    // An entry is about to be sent. The feature may change its redelivery count.
+    void (*set_redelivery_count)(struct broker_part *part, struct broker_consumer *consumer,
+                                 uint64_t ordinal, uint32_t *count);
+
+    // 8. AN ENTRY IS DELIVERED AGAIN, OR DROPPED
+
+    // An entry has come back unacknowledged, and is no longer pending. Returns true if the feature
+    // takes it over; later features are not called. Dispatch restarts at the mark-delete position
+    // when the last consumer has left, so `next_deliverable` or `is_entry_withheld` has to withhold
+    // the entry, too.
     bool (*intercept_redelivery)(struct broker_part *part, const struct broker_returned *returned);
+    // A durable subscription was reset to another position, and delivers all entries behind it.
+    void (*on_cursor_reset)(struct broker_subscription *subscription);
     // A chunk is about to be acknowledged, because the first chunk of its message is gone
     // (chunks.h). Returns true if the feature still needs it, and acknowledges it later.
     bool (*is_chunk_needed)(struct broker_subscription *subscription,
                             const struct broker_chunk_key *key, uint64_t ordinal);
-    // An entry is about to be sent. The feature may replace the count of its redeliveries.
-    void (*set_redelivery_count)(struct broker_part *part, struct broker_consumer *consumer,
-                                 uint64_t ordinal, uint32_t *count);
-    // A subscription that shares its entries has nothing to deliver again, and a consumer has
-    // permits. The feature may add entries that its `next_deliverable` has kept back to `again`.
-    void (*release_withheld)(struct broker_part *part, struct broker_subscription *subscription,
-                             uint64_t permits);
-    // A Shared subscription is about to read for a consumer with permits, after `release_withheld`.
-    // The feature may exchange the entries in `again`, and take over new ones by advancing
-    // `next_deliverable`.
-    void (*order_by_priority)(struct broker_part *part, struct broker_subscription *subscription);
-    // Whether entries are kept back, which is why nothing is delivered. Then fills `why`.
+
+    // 9. ENTRIES ARE DELETED
+
+    // Returns the ordinal up to which retention keeps no entry; 0: none. Cursors still keep theirs.
+    uint64_t (*last_discardable_entry)(const struct broker_part *part);
+    // Entries up to the ordinal `*consumed` are about to be trimmed. Lowers it to the last entry
+    // that the feature does not need. Returns false if nothing may be trimmed now; the feature
+    // calls broker_topic_trim later.
+    bool (*limit_trim)(struct broker_part *part, uint64_t *consumed);
+    // All entries are about to be removed. Stores what the next owner of the topic would learn from
+    // them, then calls `done`. Returns false if there is nothing to store.
+    bool (*save_before_truncate)(struct broker_part *part, struct managed_op *op,
+                                 managed_op_done_fn *done);
+
+    // 10. CLIENTS LEAVE, AND THE TOPIC CLOSES
+
+    // A producer has left.
+    void (*on_producer_removed)(struct broker_part *part, struct broker_producer *producer);
+    // A consumer is about to leave. It still has its pending entries.
+    void (*before_consumer_remove)(struct broker_part *part, struct broker_consumer *consumer);
+    // A durable subscription is about to be closed, or with `deletes` to be deleted.
+    void (*before_subscription_close)(struct broker_subscription *subscription, bool deletes);
+    // A subscription, durable or not, is about to be freed. The feature removes its notes.
+    void (*before_subscription_free)(struct broker_part *part,
+                                     struct broker_subscription *subscription);
+    // The topic closes, or with `deletes` is deleted. It waits until all holds are dropped.
+    void (*on_topic_close)(struct broker_part *part, bool deletes);
+    // Frees the part. No operation is under way any more.
+    void (*destroy)(struct broker_part *part);
+
+    // AT ANY TIME
+
+    // Called every retentionCheckIntervalInSeconds, by default two minutes.
+    void (*on_periodic_check)(struct broker_part *part);
+    // Returns true while the feature serves a client, so that the topic counts as used.
+    bool (*is_in_use)(const struct broker_part *part);
+    // Reports what has happened to entries (events.h). It must not change the topic.
+    void (*on_entry_event)(struct broker_part *part, const struct broker_event *event);
+    // Returns true, and fills `why`, if nothing is delivered because the feature withholds entries.
     bool (*get_blocked_reason)(const struct broker_part *part,
                                const struct broker_subscription *subscription,
                                struct broker_blocked_reason *why);
-
-    // Reporting. Something has happened to entries (events.h). It must not change the topic.
-    void (*on_entry_event)(struct broker_part *part, const struct broker_event *event);
-    // Adds the feature's figures of a subscription, or with NULL those of the topic.
+    // Adds the feature's statistics of a subscription, or with NULL those of the topic.
     void (*add_stats)(const struct broker_part *part,
                       const struct broker_subscription *subscription,
                       struct broker_figures *figures);
 };
 
-// Loading goes on behind `migrate_stored_data`, also after broker_topic_fail.
+// Resumes loading after `migrate_stored_data`. Required also after broker_topic_fail.
 void broker_topic_converted(struct broker_topic *topic);
 
 // Adds the state of a feature to a topic. The feature has allocated it; `destroy` frees it.
@@ -290,7 +321,7 @@ static inline struct broker_note *broker_note_of(struct broker_note *notes,
 void *broker_publish_note(const struct broker_part *part, struct broker_publish *publish);
 void *broker_producer_note(const struct broker_part *part, struct broker_producer *producer);
 
-// Returns the first ordinal at or after `from` that no feature keeps back (`next_deliverable`).
+// Returns the first ordinal at or after `from` that no feature withholds (`next_deliverable`).
 uint64_t broker_parts_next(const struct broker_subscription *subscription, uint64_t from);
 // Returns a bit for each row of the table of features that has `filter_entry`.
 uint64_t broker_parts_seeing(const struct broker_topics *topics);

@@ -178,13 +178,13 @@ struct broker_subscription {
     bool is_lost;
     // The next entry is damaged in all copies, or in tiered storage. It is tried again and again.
     bool is_unreadable;
-    bool is_ranked;      // if it is Shared, a feature orders its entries (`ranks` in part.h)
+    bool is_ranked;      // if it is Shared, a feature orders its entries (`order_by_priority`)
     bool is_system;      // the cursor `__compaction`: nothing expires or is skipped
     bool has_oversized;  // a consumer may have an `oversized_size`
     bool is_mirror;      // see mirror.h
-    bool is_filtered;    // features select its entries and consumers (`accepts` in part.h)
+    bool is_filtered;    // features select its entries and consumers (`select_consumer` in part.h)
     struct rt_flush dispatch;
-    uint64_t seeing_parts;  // a bit for each row of the table of features that has `sees`
+    uint64_t seeing_parts;  // a bit for each row of the table of features that has `filter_entry`
     struct broker_rate dispatched;
     struct broker_rate_limit *rate;  // from its own policy; NULL: that of the topic's settings
     // Wakes the dispatch when a rate limit permits it.
@@ -295,7 +295,7 @@ bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t 
                              const uint64_t *words, size_t count);
 void broker_subscription_ack_upto(struct broker_subscription *subscription, uint64_t ordinal,
                                   const uint64_t *words, size_t count);
-// Delivers an entry again that a feature has held (`holds` in part.h).
+// Delivers an entry again that a feature has held (`is_entry_withheld` in part.h).
 void broker_subscription_return(struct broker_subscription *subscription, uint64_t ordinal);
 // Acknowledges all entries up to an ordinal, including those pending at consumers. Returns the
 // number of entries that were not acknowledged before.
@@ -305,7 +305,7 @@ uint64_t broker_subscription_pass(struct broker_subscription *subscription, uint
 uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint64_t ordinal);
 // The entry was acknowledged: no consumer holds it any more, and its redeliveries are forgotten.
 void broker_subscription_forget(struct broker_subscription *subscription, uint64_t ordinal);
-// A feature holds the entry now (`holds` in part.h), and no consumer.
+// A feature holds the entry now (`is_entry_withheld` in part.h), and no consumer.
 void broker_subscription_release(struct broker_subscription *subscription, uint64_t ordinal);
 // Acknowledges entries that were trimmed.
 void broker_subscription_trimmed(struct broker_subscription *subscription);

@@ -67,7 +67,7 @@ struct broker_delaying {
 
 // FOR A TAKER, which waits for the end of `is_loading`; the topic is woken then.
 
-// To be called in `configure` of a later row. The result lasts as long as the topic.
+// To be called in `on_settings_change` of a later row. The result lasts as long as the topic.
 struct broker_delaying *broker_delaying_take_over(struct broker_topic *topic,
                                                   struct broker_delay_taker *taker);
 void broker_delaying_add(struct broker_delaying *self, uint64_t ordinal, uint64_t at_ms);

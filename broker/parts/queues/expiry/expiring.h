@@ -38,11 +38,11 @@ void expiring_look_far(struct expiring *self);
 void expiring_restart(struct expiring *self);  // the subscription was reset
 
 // Judges an entry that is about to be sent. One that becomes a dead letter is let pass, and has to
-// be held (`holds` in part.h).
+// be held (`is_entry_withheld` in part.h).
 enum broker_dispatch_decision expiring_see(struct expiring *self, const struct managed_entry *entry,
                                            const struct broker_entry_facts *facts,
                                            uint64_t deadline_ms);
-// `keeps_chunk` of the row.
+// `is_chunk_needed` of the row.
 bool expiring_keeps_chunk(struct broker_subscription *subscription,
                           const struct broker_chunk_key *key, uint64_t ordinal);
 

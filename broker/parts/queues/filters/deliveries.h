@@ -7,7 +7,7 @@
 
 #include "broker/parts/queues/filters/workbench.h"
 
-// The moment `cuts`.
+// The hook `filter_batch`.
 const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *self,
                                                  const struct filter_member *member,
                                                  struct broker_delivery *delivery);

@@ -1,4 +1,4 @@
-// The row `filters`: the state of subscriptions with filters, and the moments of their life.
+// The row `filters`: the state of subscriptions with filters, and its hooks.
 #include "broker/parts/queues/filters/filters.h"
 
 #include "broker/names/internal_clients.h"

@@ -10,7 +10,7 @@
 // Then they are counted, and the caller has to acknowledge the entry.
 bool filter_entry_is_rejected(struct filter_subscription *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts);
-// The moment `accepts`.
+// The hook `select_consumer`.
 enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *self,
                                                   const struct broker_delivery *delivery,
                                                   struct broker_consumer **consumer);

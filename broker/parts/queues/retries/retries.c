@@ -1,5 +1,5 @@
 // The row `retries`: follows the settings of each durable subscription, and connects its state to
-// the moments of dispatch.
+// the hooks of dispatch.
 #include "broker/parts/queues/retries/retries.h"
 
 #include "broker/parts/parts.h"

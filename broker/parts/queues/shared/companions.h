@@ -13,7 +13,7 @@
 
 // From now on the loop `shard` of `shard_count` sees to it that its companions are loaded.
 void queue_companions_watch(struct broker_topics *topics, unsigned shard, unsigned shard_count);
-// In `load`: stores the record of a companion, which fails to load without it.
+// In `on_topic_load`: stores the record of a companion, which fails to load without it.
 void queue_companion_enlist(struct broker_topic *topic);
 
 #endif

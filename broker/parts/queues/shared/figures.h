@@ -1,4 +1,4 @@
-// The figures of queues. A row adds its own in the moment `counts`. The statistics of a topic show
+// The figures of queues. A row adds its own in the hook `add_stats`. The statistics of a topic show
 // the added figures, and the metrics have all of them for a topic with any such row.
 //
 // Counters begin at 0 when the topic is loaded. Statistics of a partitioned topic are sums, except

@@ -39,24 +39,26 @@ struct queue_dead_letters_owner {
 struct queue_dead_letters *queue_dead_letters_new(struct broker_subscription *subscription,
                                                   struct queue_dead_letters_owner *owner);
 // Forgets the entries, which stay unacknowledged. To be called when the subscription is reset
-// (`moved`) or closes (`closes`), and when the topic closes (`close`). NULL: does nothing.
+// (`on_cursor_reset`) or closes (`before_subscription_close`), and when the topic closes
+// (`on_topic_close`). NULL: does nothing.
 void queue_dead_letters_close(struct queue_dead_letters *letters);
-// Follows a change of the settings (`configure`).
+// Follows a change of the settings (`on_settings_change`).
 void queue_dead_letters_configure(struct queue_dead_letters *letters);
 
 // The entry must not be pending at a consumer. Lower ordinals are copied first. Does nothing if the
 // instance has the entry.
 void queue_dead_letters_add(struct queue_dead_letters *letters, uint64_t ordinal);
-// The row keeps these entries from consumers, in `holds`. NULL has none.
+// The row keeps these entries from consumers, in `is_entry_withheld`. NULL has none.
 bool queue_dead_letters_have(const struct queue_dead_letters *letters, uint64_t ordinal);
 // Whether any instance of the subscription has the entry.
 bool queue_dead_letters_await(const struct broker_subscription *subscription, uint64_t ordinal);
 uint64_t queue_dead_letters_count(const struct queue_dead_letters *letters);  // NULL: 0
 uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters);  // 0: there is none
-// For `counts`. NULL adds zeros.
+// For `add_stats`. NULL adds zeros.
 void queue_dead_letters_figures(const struct queue_dead_letters *letters,
                                 struct broker_figures *figures);
-// For `explains`: returns true and fills `why` if entries wait because the mover is stuck.
+// For `get_blocked_reason`: returns true and fills `why` if entries wait because the mover is
+// stuck.
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
                                 struct broker_blocked_reason *why);
 

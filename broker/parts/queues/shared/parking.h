@@ -36,7 +36,7 @@ void queue_parking_add(struct broker_subscription *subscription, struct queue_pa
 // Ends all parks. Required before the user leaves the subscription.
 void queue_parking_stop(struct broker_subscription *subscription);
 
-// The moments `closes`, `counts` and `explains` of the row `holders`.
+// The hooks `before_subscription_close`, `add_stats` and `get_blocked_reason` of the row `holders`.
 void queue_parking_close(struct broker_subscription *subscription);
 void queue_parking_figures(const struct broker_subscription *subscription,
                            struct broker_figures *figures);

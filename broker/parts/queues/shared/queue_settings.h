@@ -1,8 +1,9 @@
 // The settings of queues are properties (broker/topic/properties.h). The admin API refuses a wrong
 // value. One that was stored in another way is logged, and the default applies.
 //
-// A row looks its settings up in the moments `load`, `configure` and `opened`, and keeps them.
-// `configure` runs whenever a property has changed.
+// A row looks its settings up in the hooks `on_topic_load`, `on_settings_change` and
+// `on_subscription_open`, and keeps them. `on_settings_change` runs whenever a property has
+// changed.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_QUEUE_SETTINGS_H

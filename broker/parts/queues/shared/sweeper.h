@@ -7,9 +7,9 @@
 // work, and rests while dispatch is reading for a consumer or memory is scarce.
 //
 // The row does not get markers, undecodable entries, entries that a consumer has, or entries that
-// an earlier row of the table does not let pass in its `sees`; if that row skips them (an aborted
-// transaction), the sweeper acknowledges them. Entries that were passed because a consumer had them
-// are judged when the last consumer has left.
+// an earlier row of the table does not let pass in its `filter_entry`; if that row skips them (an
+// aborted transaction), the sweeper acknowledges them. Entries that were passed because a consumer
+// had them are judged when the last consumer has left.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_SWEEPER_H
@@ -35,14 +35,14 @@ struct queue_sweeper_owner {
 // It begins by itself, at the mark-delete position.
 struct queue_sweeper *queue_sweeper_new(struct broker_subscription *subscription,
                                         struct queue_sweeper_owner *owner);
-// To be called when the subscription (`closes`) or the topic (`close`) closes, or earlier. The
-// owner is not used any more. NULL: does nothing.
+// To be called when the subscription (`before_subscription_close`) or the topic (`on_topic_close`)
+// closes, or earlier. The owner is not used any more. NULL: does nothing.
 void queue_sweeper_close(struct queue_sweeper *sweeper);
 
-// There may be new entries (`woken`). It costs little.
+// There may be new entries (`on_dispatch_wake`). It costs little.
 void queue_sweeper_wake(struct queue_sweeper *sweeper);
-// Begins again at the mark-delete position: after a reset (`moved`), or when the row's rule
-// changes.
+// Begins again at the mark-delete position: after a reset (`on_cursor_reset`), or when the row's
+// rule changes.
 void queue_sweeper_rewind(struct queue_sweeper *sweeper);
 // Judges this entry once more, unless it is acknowledged by then.
 void queue_sweeper_revisit(struct queue_sweeper *sweeper, uint64_t ordinal);
