@@ -28,8 +28,7 @@ void topic_policies_clear(json_t *record) {
     if (names) json_object_set_new(record, noted, names);
 }
 
-// Marks a record that is about to be written over this version.
-static void mark_moved(json_t *record, int32_t version) {
+void topic_policies_mark_moved(json_t *record, int32_t version) {
     json_object_del(record, noted);
     json_object_set_new(record, mark, json_integer(version + 1));
 }
@@ -190,7 +189,7 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
     struct topic_policies_migration *self =
         rt_container_of(change, struct topic_policies_migration, change);
     struct rt_buf text = {0};
-    mark_moved(self->record, self->version);
+    topic_policies_mark_moved(self->record, self->version);
     rt_json_print(self->record, &text);
     self->is_changing = false;
     if (err)

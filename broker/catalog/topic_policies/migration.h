@@ -4,7 +4,7 @@
 //
 // Once its policies are in __change_events, a record gets the member "movedAtVersion": its version
 // from then on. That tells a broker to read the events to their end. The next change of the
-// policies deletes the record. A record with another version was changed by a broker without a
+// policies empties the record. A record with another version was changed by a broker without a
 // shared login: it counts again, and is moved again.
 //
 //   record                          policies in force
@@ -23,6 +23,8 @@
 
 // Whether a record of /admin/topic-policies with this version was moved.
 bool topic_policies_were_moved(struct rt_bytes record, int32_t version);
+// Marks a record that is about to be written over this version.
+void topic_policies_mark_moved(json_t *record, int32_t version);
 
 // Removes all policies from a record that was not moved.
 void topic_policies_clear(json_t *record);

@@ -144,8 +144,8 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
     self->properties[3] =
         property_if(ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_DEFAULT].property, "0");
     self->properties[4] = property_if(false, BROKER_QUEUE_STREAM_PROPERTY, "");
-    // A stream that 0.4 has made has an endless retention of this kind, which ends with it.
     self->properties[5] = self->properties[4];
+    // Release 0.4 has set this property to -1 on new streams. It is removed with the stream.
     if (!id && broker_topic_is_stream(topic) && !is_adopted(topic))
         self->properties[5] = property_if(false, BROKER_LOG_SOURCE_RETENTION, "");
     self->properties[6] = property_if(backlog_topic_is_of_queues(topic), FORMER_PROPERTY, "true");

@@ -42,9 +42,17 @@ static void events_ask(struct stored_policies *state) {
     topic_policies_get(events_of(state), job->service->loop, &job->name, &state->ask);
 }
 
-// CHANGING. A record that was moved is deleted after the first change, which outdates it.
+// CHANGING. A change outdates a record that was moved, so the record keeps only its mark. It must
+// not be deleted: a broker that is still moving it would take the topic for deleted, and remove
+// the policies.
 
-static void on_deleted(struct broker_steps *steps, rt_err err) {
+static bool record_empty(struct broker_steps *steps, json_t *record) {
+    json_object_clear(record);
+    topic_policies_mark_moved(record, steps->record.version);
+    return true;
+}
+
+static void on_emptied(struct broker_steps *steps, rt_err err) {
     state_of(manage_job_of(steps))->next(steps, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
@@ -52,7 +60,7 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
     struct stored_policies *state = rt_container_of(change, struct stored_policies, change);
     struct manage_job *job = state->job;
     if (err || !state->was_moved) return state->next(&job->steps, err);
-    broker_steps_delete(&job->steps, on_deleted);
+    broker_steps_update(&job->steps, record_empty, false, on_emptied);
 }
 
 static void event_edit(struct topic_policies_change *change, json_t *policies) {

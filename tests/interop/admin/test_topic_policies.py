@@ -78,8 +78,13 @@ class TopicPolicies(AdminCase):
         self.assertEqual(len(self.events("public/default")), 2)
         self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 1)
         self.check(204, "POST", "persistent/public/default/a/maxProducers", 5)
-        self.assertIsNone(meta.exists(f"{OLD}/a"))
+        # Only the mark stays. Without a record, a broker that is still moving it would remove the policies.
+        record, stat = meta.get(f"{OLD}/a")
+        self.assertEqual(json.loads(record), {"movedAtVersion": stat.version})
         self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 5)
+        # A broker without a shared login changes the record, which then counts.
+        meta.set(f"{OLD}/a", json.dumps({**json.loads(record), "maxProducerPerTopic": 6}).encode())
+        self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 6)
 
 
 class Global(unittest.TestCase):
