@@ -8,6 +8,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "proto/pulsar/pulsar_commands.h"
 #include "runtime/host.h"
+#include "runtime/text_file.h"
 
 struct produce_config {
     struct pulsar_access access;
@@ -188,8 +189,12 @@ static void split_add(struct produce *produce, struct rt_bytes text, const char 
 
 static bool file_add(struct produce *produce, const char *path, size_t *room) {
     struct rt_buf content = {0};
-    bool is_read = produce->config->lines ? pulsar_text_read("produce", path, &content)
-                                          : pulsar_file_read("produce", path, &content);
+    struct rt_why why = {{0}};
+    bool is_read = pulsar_file_read("produce", path, &content);
+    if (is_read && produce->config->lines && rt_text_decode_payloads(&content, &why)) {
+        pulsar_complain("produce", "%s: %s", path, why.text);
+        is_read = false;
+    }
     struct rt_bytes text = rt_buf_bytes(&content);
     if (is_read && produce->config->lines) {
         if (text.size && text.data[text.size - 1] == '\n') text.size--;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <iconv.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,13 +25,12 @@ bool rt_text_is_marked(struct rt_bytes bytes) {
     return is_utf16(bytes) || rt_bytes_starts_with(bytes, UTF8_MARK);
 }
 
-// Leaves room for a NUL. iconv takes the byte order of UTF-16 from the mark, and drops the mark.
-static bool convert(struct rt_bytes text, struct rt_buf *out) {
-    size_t room = is_utf16(text) ? text.size / 2 * 3 : text.size;
-    iconv_t converter = iconv_open("UTF-8", is_utf16(text) ? "UTF-16" : "UTF-8");
-    if (rt_bytes_starts_with(text, UTF8_MARK)) text = rt_bytes_skip(text, UTF8_MARK.size);
-    rt_buf_reserve(out, room + 1);
+// iconv takes the byte order from the mark, and drops the mark.
+static bool utf16_convert(struct rt_bytes text, struct rt_buf *out) {
+    size_t room = text.size / 2 * 3;
+    iconv_t converter = iconv_open("UTF-8", "UTF-16");
     if ((intptr_t)converter == -1) return false;
+    rt_buf_reserve(out, room);
     char *from = (char *)text.data, *to = (char *)out->data;
     bool is_converted = iconv(converter, &from, &text.size, &to, &room) == 0;
     iconv_close(converter);
@@ -38,34 +38,54 @@ static bool convert(struct rt_bytes text, struct rt_buf *out) {
     return is_converted;
 }
 
-// The number of the line in which the first `size` bytes of a terminated text end.
-static unsigned line_at(const uint8_t *text, size_t size) {
+static bool is_crlf(struct rt_bytes text, size_t at) {
+    return text.data[at] == '\r' && at + 1 < text.size && text.data[at + 1] == '\n';
+}
+
+// The number of the line in which the first `size` bytes of the text end.
+static unsigned line_at(struct rt_bytes text, size_t size) {
     unsigned line = 1;
     for (size_t i = 0; i < size; i++)
-        line += text[i] == '\n' || (text[i] == '\r' && text[i + 1] != '\n');
+        line += text.data[i] == '\n' || (text.data[i] == '\r' && !is_crlf(text, i));
     return line;
 }
 
+// Drops the mark of UTF-8 and the CR of each CRLF, and terminates the text.
+static void normalize(struct rt_buf *text) {
+    const struct rt_bytes given = rt_buf_bytes(text);
+    size_t at = rt_bytes_starts_with(given, UTF8_MARK) ? UTF8_MARK.size : 0;
+    for (text->size = 0; at < given.size; at++) {
+        if (!is_crlf(given, at)) text->data[text->size++] = given.data[at];
+    }
+    rt_buf_reserve(text, 1);
+    text->data[text->size] = '\0';
+}
+
 rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why) {
-    struct rt_buf out = {0};
-    bool is_converted = convert(rt_buf_bytes(text), &out);
-    out.data[out.size] = '\0';
-    // No text has a NUL, while UTF-32 and unmarked UTF-16 are full of them. glibc's iconv passes
-    // codes beyond Unicode.
-    size_t good = rt_utf8_valid_size(rt_bytes_of((const char *)out.data)), size = 0;
-    if (!is_converted || good < out.size) {
-        unsigned line = line_at(out.data, good);
-        rt_buf_fini(&out);
+    struct rt_buf converted = {0};
+    bool is_wide = is_utf16(rt_buf_bytes(text));
+    bool is_damaged = is_wide && !utf16_convert(rt_buf_bytes(text), &converted);
+    const struct rt_bytes utf8 = rt_buf_bytes(is_wide ? &converted : text);
+    // No text has a NUL, while UTF-32 and unmarked UTF-16 are full of them.
+    size_t good = rt_utf8_valid_size(utf8);
+    if (good) good = strnlen((const char *)utf8.data, good);
+    if (is_damaged || good < utf8.size) {
+        unsigned line = line_at(utf8, good);
+        rt_buf_fini(&converted);
         return rt_why_set(why, RT_EINVAL, "line %u of the file is not text; save it as UTF-8",
                           line);
     }
-    for (size_t at = 0; at < out.size; at++) {
-        if (out.data[at] != '\r' || out.data[at + 1] != '\n') out.data[size++] = out.data[at];
+    if (is_wide) {
+        rt_buf_fini(text);
+        *text = converted;
     }
-    out.size = size;
-    out.data[size] = '\0';
-    rt_buf_fini(text);
-    *text = out;
+    normalize(text);
+    return RT_OK;
+}
+
+rt_err rt_text_decode_payloads(struct rt_buf *lines, struct rt_why *why) {
+    if (is_utf16(rt_buf_bytes(lines))) return rt_text_decode(lines, why);
+    normalize(lines);
     return RT_OK;
 }
 

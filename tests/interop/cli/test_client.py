@@ -1,6 +1,7 @@
 """Geminga's client, through the commands that use it and the library for applications, against `geminga standalone`.
 Pulsar's Python client reads the messages that it sends, and the reverse."""
 
+import base64
 import json
 import os
 import re
@@ -178,6 +179,14 @@ class Formats(ClientCase):
         consumer.close()
         error = self.run_command("produce", self.topic, "-f", "-", stdin=body, status=1)
         self.assertIn("MessageTooBig", error)
+
+    def test_lines_are_payloads_and_need_not_be_text(self):
+        lines = [b"a\0b\0", b"gr\xfcn", b"\xff\xfe\r\0"]
+        for mark in (b"", b"\xef\xbb\xbf"):
+            self.run_command("produce", self.topic, "--lines", "-f", "-", stdin=mark + b"\r\n".join(lines))
+        got = [m["content"].encode() if "content" in m else base64.b64decode(m["contentBase64"])
+               for m in self.read_json()]
+        self.assertEqual(got, lines * 2)
 
     def test_messages_in_front_of_one_that_is_too_large_are_counted(self):
         lines = b"a\nb\nc\n" + b"x" * (6 << 20) + b"\nd\n"
