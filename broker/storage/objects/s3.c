@@ -236,10 +236,11 @@ static rt_err part_read(struct web_try *try) {
 // The store may begin its answer before it is sure, so that status 200 can carry an error. The
 // bytes of an object are not in the document.
 static bool is_error(struct web_try *try) {
-    struct xml_reader reader = xml_reader_over(web_document(&try->fetch), &try->arena);
-    struct xml_leaf leaf;
     if (try->fetch.status / 100 != 2) return true;
-    return xml_next(&reader, &leaf) && xml_is(reader.root, "Error");
+    struct rt_arena arena = {0};
+    bool has_error = xml_is(xml_reader_over(web_document(&try->fetch), &arena).root, "Error");
+    rt_arena_fini(&arena);
+    return has_error;
 }
 
 static rt_err finish_read(struct web_try *try) {

@@ -330,7 +330,8 @@ struct object_entry *web_entry_add(struct object_answer *answer) {
 rt_err web_page_check(struct web_try *try, const struct xml_reader *reader, bool is_list) {
     struct object_request *request = try->request;
     const char *next = request->answer.next;
-    if (reader->failed) return rt_why_set(&request->why, RT_ERESET, "the answer is incomplete");
+    if (reader->failed)
+        return rt_why_set(&request->why, RT_ERESET, "the list is cut or invalid XML");
     if (!is_list) return rt_why_set(&request->why, RT_ECORRUPT, "the answer is not a list");
     if (next && request->after && strcmp(next, request->after) == 0)
         return rt_why_set(&request->why, RT_ECORRUPT, "the store sends the same page again");

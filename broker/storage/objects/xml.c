@@ -30,6 +30,9 @@ void xml_escape(struct rt_buf *out, const char *text) {
 
 // PARSING
 
+// Elements and attributes. The largest page, 5,000 blobs of Azure, has about 150,000.
+enum { ITEMS_MAX = 500000 };
+
 struct parse {
     XML_Parser parser;
     struct rt_arena *arena;
@@ -82,10 +85,18 @@ static void on_end(void *context, const char *) {
     parse->tail = &leaf->next;
 }
 
+// An element or an attribute takes about 100 bytes of memory, and may have four bytes of text.
+static bool is_too_large(struct rt_bytes text) {
+    size_t items = 0;
+    for (size_t i = 0; i + 1 < text.size; i++)
+        items += text.data[i] == '=' || (text.data[i] == '<' && text.data[i + 1] != '/');
+    return items > ITEMS_MAX || text.size > INT_MAX;
+}
+
 struct xml_reader xml_reader_over(struct rt_bytes text, struct rt_arena *arena) {
     // A store keeps a slow answer alive with white space, which may precede the declaration.
     while (text.size && text.data[0] <= ' ') text = rt_bytes_skip(text, 1);
-    if (!text.size || text.size > INT_MAX) return (struct xml_reader){.failed = true};
+    if (!text.size || is_too_large(text)) return (struct xml_reader){.failed = true};
     struct parse parse = {.parser = XML_ParserCreate("UTF-8"), .arena = arena};
     if (!parse.parser) rt_panic("XML: out of memory");
     parse.tail = &parse.reader.next;

@@ -156,6 +156,16 @@ Test(clouds, an_error_behind_status_200_is_no_success) {
     cr_expect_eq(user_list(&user, NULL, false), RT_EUNREACHABLE);
 }
 
+static bool fail_in_invalid_xml(const struct rt_fetch *, struct rt_sim_reply *reply) {
+    return reply_with(reply, 200, "<Error><Message>gr\xfcn</Message></Error>");
+}
+
+Test(clouds, an_error_that_does_not_parse_is_no_success) {
+    open_with("S3", fail_in_invalid_xml);
+    cr_expect_eq(user_put(&user, "k", 10, 10, USER_ENDS), RT_EUNREACHABLE);
+    cr_expect_eq(user_delete(&user, "k", false), RT_EUNREACHABLE);
+}
+
 static bool send_other_range(const struct rt_fetch *fetch, struct rt_sim_reply *reply) {
     (void)fetch;
     rt_buf_print(&reply->fields, "Content-Range: bytes 0-3/100\n");

@@ -53,6 +53,18 @@ Test(text, elements_without_elements_inside_are_read) {
     }
 }
 
+Test(text, a_document_with_too_many_elements_is_refused_before_it_takes_memory) {
+    struct rt_arena arena = {0};
+    struct rt_buf document = {0};
+    rt_buf_print(&document, "<l>");
+    for (unsigned i = 0; i < 300000; i++) rt_buf_append(&document, RT_BYTES_LITERAL("<a b=''/>"));
+    rt_buf_print(&document, "</l>");
+    cr_expect(xml_reader_over(rt_buf_bytes(&document), &arena).failed);
+    cr_expect_eq(arena.used_bytes, 0);
+    rt_buf_fini(&document);
+    rt_arena_fini(&arena);
+}
+
 Test(text, elements_inside_elements_have_a_limit) {
     struct rt_arena arena = {0};
     struct rt_buf document = {0};
