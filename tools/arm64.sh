@@ -23,10 +23,10 @@ emulator=(qemu-aarch64-static -L "$sysroot")
 # Unpacks the arm64 versions of all libraries into a folder. dpkg does not learn of a second architecture.
 make_sysroot() {
     local state=$PWD/$out/apt package link target libraries=(busybox-static)
-    [[ ! -e $sysroot/complete || ! -e $sysroot/DEBIAN/shlibs ]] || return 0
     for package in "${packages_build[@]}" "${packages_test[@]}"; do
         [[ $package != lib*-dev && $package != uthash-dev ]] || libraries+=("$package")
     done
+    [[ ! -e $sysroot/complete || $(<"$sysroot/complete") != "${libraries[*]}" ]] || return 0
     rm -rf "$sysroot"
     mkdir -p "$state"/{lists,archives}/partial "$sysroot"/{usr/lib,DEBIAN}
     ln -s usr/lib "$sysroot/lib"
@@ -46,7 +46,7 @@ make_sysroot() {
         ln -sfn "$sysroot$target" "$link"
     done
     rm -rf "$state"
-    touch "$sysroot/complete"
+    echo "${libraries[*]}" >"$sysroot/complete"
 }
 
 # clang compiles for any processor. Debian's cross gcc is too old for that, but has the linker and the start files.
