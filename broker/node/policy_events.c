@@ -58,9 +58,6 @@ struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
                                                        struct broker_topics *const *topics,
                                                        unsigned count,
                                                        const struct broker_config *config) {
-    // Brokers that refuse each other cannot read a system topic, so the policies of single topics
-    // stay in the metadata. A standalone leaves them there too, where 0.4 looks for them.
-    if (config->authenticates && !broker_has_shared_login(config)) return NULL;
     struct broker_policy_events *events =
         rt_alloc_zero(1, sizeof(*events) + count * sizeof(events->topics[0]));
     events->owner.changed = on_changed;
@@ -75,15 +72,20 @@ struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
         .timeout_ms = TIMEOUT_MS,
         .owner = &events->owner};
     events->policies = topic_policies_open(&options);
+    // Brokers that refuse each other cannot share a system topic, so new policies of single topics
+    // go to the metadata. A standalone puts them there too, where 0.4 looks for them.
+    if (config->authenticates && !broker_has_shared_login(config))
+        topic_policies_keep_records(events->policies);
     return events;
 }
 
 struct topic_policies *broker_policy_events_of(const struct broker_policy_events *events) {
-    return events ? events->policies : NULL;
+    return events->policies;
 }
 
 struct client *broker_policy_events_client(const struct broker_policy_events *events) {
-    return events ? topic_policies_client(events->policies) : NULL;
+    if (topic_policies_keeps_records(events->policies)) return NULL;
+    return topic_policies_client(events->policies);
 }
 
 // OPENING THE CLIENT
@@ -101,14 +103,15 @@ static rt_err own_client_open(struct broker_policy_events *events, const char *u
     struct client_options options = replication_own_client_options(&events->access);
     options.keep_alive_ms = KEEP_ALIVE_MS;
     err = topic_policies_start(events->policies, &options, why);
-    if (!err) events->migration = topic_policies_migrate(events->policies);
+    if (!err && !topic_policies_keeps_records(events->policies))
+        events->migration = topic_policies_migrate(events->policies);
     return err;
 }
 
 void broker_policy_events_start(struct broker_policy_events *events, const char *url,
                                 const char *url_tls) {
     struct rt_why why = {{0}};
-    if (events && own_client_open(events, url, url_tls, &why))
+    if (own_client_open(events, url, url_tls, &why))
         rt_log_error("broker",
                      "policies of single topics cannot be read or changed, because the "
                      "broker cannot connect to itself why=%s",

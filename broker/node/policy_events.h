@@ -12,19 +12,19 @@
 
 struct broker_policy_events;
 
-// `topics`: those of all loops, copied; the first is of `loop`. Returns NULL if clients need
-// credentials and the broker has none for itself. Then policies of topics stay in the metadata.
+// `topics`: those of all loops, copied; the first is of `loop`.
 struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
                                                        struct broker_topics *const *topics,
                                                        unsigned count,
                                                        const struct broker_config *config);
-// The client that reads them, for other parts of the broker; NULL: it is not connected.
+// The client that reads them, for other parts of the broker; NULL: it is not connected, or other
+// brokers do not know its login.
 struct client *broker_policy_events_client(const struct broker_policy_events *events);
 struct topic_policies *broker_policy_events_of(const struct broker_policy_events *events);
-// The next functions accept NULL. The broker serves clients at this URL. `url_tls`: NULL: not with
-// TLS.
+// The broker serves clients at this URL. `url_tls`: NULL: not with TLS.
 void broker_policy_events_start(struct broker_policy_events *events, const char *url,
                                 const char *url_tls);
+// The next functions accept NULL.
 void broker_policy_events_close(struct broker_policy_events *events, struct rt_loop *loop,
                                 struct rt_task *closed);
 void broker_policy_events_free(struct broker_policy_events *events);

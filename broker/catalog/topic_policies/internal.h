@@ -69,6 +69,7 @@ struct topic_policies {
     struct broker_avro_schema schema;
     struct policy_space *spaces;
     unsigned open;  // searches, readers and writers that have not ended yet
+    bool keeps_records;  // see topic_policies_keep_records
     bool is_closing;
     struct rt_task *closed;
     struct rt_task client_closed;

@@ -28,6 +28,14 @@ void topic_policies_clear(json_t *record) {
     if (names) json_object_set_new(record, noted, names);
 }
 
+void topic_policies_keep_records(struct topic_policies *policies) {
+    policies->keeps_records = true;
+}
+
+bool topic_policies_keeps_records(const struct topic_policies *policies) {
+    return policies->keeps_records;
+}
+
 // Marks a record that is about to be written over this version.
 static void mark_moved(json_t *record, int32_t version) {
     json_object_del(record, noted);

@@ -27,6 +27,11 @@ bool topic_policies_were_moved(struct rt_bytes record, int32_t version);
 // Removes all policies from a record that was not moved.
 void topic_policies_clear(json_t *record);
 
+// For a broker without a shared login, which moves no records: a topic without policies in
+// __change_events gets a record. Policies that are in __change_events apply, and are changed there.
+void topic_policies_keep_records(struct topic_policies *policies);
+bool topic_policies_keeps_records(const struct topic_policies *policies);  // any loop
+
 struct topic_policies_migration;
 // Begins now, and repeats it every hour. Loop: that of the policies, which have been started.
 struct topic_policies_migration *topic_policies_migrate(struct topic_policies *policies);

@@ -7,6 +7,10 @@
 
 enum { RETRY_MS = 1000 };
 
+static const char login_remedy[] =
+    "; its topics cannot be loaded. If another broker refuses this one, give all brokers one "
+    "geminga.brokerSecretFile, or set brokerClientAuthenticationPlugin";
+
 // Another version of the schema, which other releases of Pulsar write.
 struct event_schema {
     struct event_schema *next;
@@ -78,8 +82,8 @@ static void reader_fail(struct policy_reader *reader, const char *why) {
     struct policy_space *space = reader->space;
     uint64_t now_ns = rt_loop_now(space->all->loop);
     if (!space->has_failed) {
-        rt_log_warn("broker", "topic policies cannot be read namespace=%s why=%s", space->name,
-                    why);
+        rt_log_warn("broker", "topic policies cannot be read namespace=%s why=%s%s", space->name,
+                    why, space->all->keeps_records ? login_remedy : "");
         space->failed_ns = now_ns;
     }
     space->has_failed = true;

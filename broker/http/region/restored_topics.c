@@ -6,6 +6,7 @@
 // policies, schema, pages and cursors. Its last write replaces the claim by the topic's record.
 #include <string.h>
 
+#include "broker/catalog/topic_policies/migration.h"
 #include "broker/auth/origin_notes.h"
 #include "broker/backup/renumber.h"
 #include "broker/catalog/policies/topic_claims.h"
@@ -336,9 +337,10 @@ static void on_policies(struct topic_policies_change *change, rt_err err) {
 
 static void policies_store(struct claim_call *self) {
     struct topic_policies *policies = self->call.site->topics->policies;
-    if (!policies)
+    if (!policies || topic_policies_keeps_records(policies))
         return admin_refuse(&self->call, 412,
-                            "The topic has policies, which need topicLevelPoliciesEnabled");
+                            "The topic has policies, which need geminga.brokerSecretFile or "
+                            "brokerClientAuthenticationPlugin to be restored");
     self->policies = (struct topic_policies_change){.edit = policies_edit, .done = on_policies};
     topic_policies_set(policies, &self->name, &self->policies);
 }

@@ -33,12 +33,13 @@ static void on_known(struct topic_policies_ask *ask, rt_err err) {
     state->next(&job->steps, err);
 }
 
-static void events_ask(struct stored_policies *state) {
+static void events_ask(struct stored_policies *state,
+                       void (*done)(struct topic_policies_ask *ask, rt_err err)) {
     const struct manage_job *job = state->job;
-    state->ask = (struct topic_policies_ask){.done = on_known,
+    state->ask = (struct topic_policies_ask){.done = done,
                                              .scope = state->is_global ? TOPIC_POLICIES_GLOBAL
                                                                        : TOPIC_POLICIES_LOCAL,
-                                             .is_exact = state->was_moved};
+                                             .is_exact = state->was_moved || state->changes};
     topic_policies_get(events_of(state), job->service->loop, &job->name, &state->ask);
 }
 
@@ -86,6 +87,19 @@ static void record_change(struct stored_policies *state) {
 
 // FINDING OUT where the policies are
 
+// A new record would hide the policies that the topic has in __change_events.
+static void on_events_checked(struct topic_policies_ask *ask, rt_err err) {
+    struct stored_policies *state = rt_container_of(ask, struct stored_policies, ask);
+    const bool has_event = ask->record.size != 0;
+    rt_buf_fini(&ask->record);
+    if (err)
+        state->next(&state->job->steps, err);
+    else if (has_event)
+        event_change(state);
+    else
+        record_change(state);
+}
+
 static void on_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct stored_policies *state = state_of(job);
@@ -96,12 +110,14 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     bool is_in_record = !events || (!err && !state->was_moved);
     if (state->changes && is_in_record)
         record_change(state);
+    else if (state->changes && topic_policies_keeps_records(events))
+        events_ask(state, on_events_checked);
     else if (state->changes)
         event_change(state);
     else if (is_in_record)
         state->next(&job->steps, err);
     else
-        events_ask(state);
+        events_ask(state, on_known);
 }
 
 static void begin(struct manage_job *job, const struct stored_policies *wanted) {

@@ -1,16 +1,23 @@
 """Policies of single topics in the system topic __change_events, and those that earlier releases stored elsewhere."""
 
+import base64
+import http.client
 import json
+import select
 import signal
 import unittest
+from pathlib import Path
 
 import pulsar
 from kazoo.client import KazooClient
 
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.regions import Region, introduce, replicate
 from tests.interop.support.servers import wait_until
 from tests.interop.admin.test_admin import AdminCase
-from tests.interop.listeners.test_pulsar_python import PATIENCE_MS
+from tests.interop.listeners.test_pulsar_access import SECRET, token
+from tests.interop.listeners.test_pulsar_python import PATIENCE_MS, Standalone
 
 OLD = "/admin/topic-policies/local/public/default/persistent"
 
@@ -80,6 +87,108 @@ class TopicPolicies(AdminCase):
         self.check(204, "POST", "persistent/public/default/a/maxProducers", 5)
         self.assertIsNone(meta.exists(f"{OLD}/a"))
         self.assertEqual(self.check(200, "GET", "persistent/public/default/a/maxProducers"), 5)
+
+
+class LoginsTurnedOn(unittest.TestCase):
+    """A server gets token logins as in docs/security.md, and no shared login of the brokers."""
+
+    LOGINS = ("authenticationEnabled=true", "superUserRoles=admin",
+              "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
+              f"tokenSecretKey=data:;base64,{base64.b64encode(SECRET).decode()}")
+    TOKEN = token({"sub": "admin"})
+    FOR_EVER = {"retentionTimeInMinutes": -1, "retentionSizeInMB": -1}
+
+    def send(self, server, method, path, body=None):
+        connection = http.client.HTTPConnection("127.0.0.1", server.http_port, timeout=PATIENCE_MS / 1000)
+        self.addCleanup(connection.close)
+        connection.request(method, f"/admin/v2/{path}", None if body is None else json.dumps(body),
+                           {"Content-Type": "application/json", "Authorization": f"Bearer {self.TOKEN}"})
+        return connection
+
+    def ask(self, server, method, path, body=None):
+        reply = self.send(server, method, path, body).getresponse()
+        text = reply.read()
+        self.assertIn(reply.status, (200, 204), f"{method} {path}: {text}")
+        return json.loads(text) if text else None
+
+    def restart(self, server, *lines):
+        self.assertEqual(server.end(signal.SIGTERM), 0)
+        folder = server.folder if isinstance(server, Broker) else Path(server.folder.name)
+        with open(folder / "broker.conf", "a") as file:
+            file.writelines(f"{line}\n" for line in lines)
+        server.start()
+
+    def standalone(self, *config):
+        server = Standalone(config)
+        self.addCleanup(server.folder.cleanup)
+        server.start()
+        self.addCleanup(server.end, signal.SIGTERM)
+        return server
+
+    def client(self, server):
+        return pulsar.Client(server.url, authentication=pulsar.AuthenticationToken(self.TOKEN),
+                             logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+
+    def test_a_standalone_keeps_what_a_retention_policy_retains(self):
+        server, topic = self.standalone(), "persistent/public/default/kept"
+        self.ask(server, "PUT", topic)
+        self.ask(server, "PUT", f"{topic}/subscription/s")
+        self.ask(server, "POST", f"{topic}/retention", self.FOR_EVER)
+        client = self.client(server)
+        client.create_producer("kept").send(b"retained")
+        client.close()
+        self.ask(server, "POST", f"{topic}/subscription/s/skip_all")
+        self.restart(server, *self.LOGINS)
+
+        client = self.client(server)
+        client.create_producer("kept").send(b"later")
+        self.ask(server, "POST", f"{topic}/trim")
+        reader = client.create_reader("kept", pulsar.MessageId.earliest)
+        first = reader.read_next(PATIENCE_MS).data()
+        client.close()
+        self.assertEqual(first, b"retained")
+
+        self.ask(server, "POST", f"{topic}/maxProducers", 3)
+        self.restart(server)
+        self.assertEqual(self.ask(server, "GET", f"{topic}/retention"), self.FOR_EVER)
+        self.assertEqual(self.ask(server, "GET", f"{topic}/maxProducers"), 3)
+        self.ask(server, "DELETE", f"{topic}?force=true")
+        self.ask(server, "PUT", topic)
+        self.assertIsNone(self.ask(server, "GET", f"{topic}/retention"))
+
+    def test_new_policies_are_records_as_in_the_previous_release(self):
+        server, topic = self.standalone(*self.LOGINS), "persistent/public/default/new"
+        self.ask(server, "PUT", topic)
+        self.ask(server, "POST", f"{topic}/retention", self.FOR_EVER)
+        self.restart(server)
+        self.assertEqual(self.ask(server, "GET", f"{topic}/retention"), self.FOR_EVER)
+        self.assertEqual(self.ask(server, "GET", "persistent/public/default?includeSystemTopic=true"),
+                         ["persistent://public/default/new"])
+
+    def test_a_broker_that_is_refused_the_policies_loads_no_topic(self):
+        cluster = self.enterContext(Cluster(1))
+        copies = [f"managedLedgerDefault{key}=1" for key in ("EnsembleSize", "WriteQuorum", "AckQuorum")]
+        first, second = Broker(cluster, Address(), copies), Broker(cluster, Address(), [*copies, *self.LOGINS])
+        self.addCleanup(first.close)
+        self.addCleanup(second.close)
+        first.start()
+        self.ask(first.address, "PUT", "namespaces/public/many", {"bundles": {"numBundles": 64}})
+        topics = [f"persistent/public/many/t{i}" for i in range(8)]
+        for topic in topics:
+            self.ask(first.address, "PUT", topic)
+            self.ask(first.address, "POST", f"{topic}/retention", self.FOR_EVER)
+        self.restart(first, *self.LOGINS)
+        self.assertEqual(self.ask(first.address, "GET", f"{topics[0]}/retention"), self.FOR_EVER)
+
+        second.start()  # the first broker has __change_events
+        waiting = [self.send(second.address, "GET", f"{topic}/stats?authoritative=true") for topic in topics]
+        wait_until("the log names the remedy", lambda: any(
+            "topic policies cannot be read" in line and "geminga.brokerSecretFile" in line
+            for line in second.whole_log().splitlines()))
+        for connection in waiting:
+            if select.select([connection.sock], [], [], 0)[0]:
+                self.assertNotEqual(connection.getresponse().status, 200)
+        self.assertEqual(second.end(), 0)
 
 
 class Global(unittest.TestCase):
