@@ -95,10 +95,6 @@ struct rt_bytes rt_buf_bytes(const struct rt_buf *buf) {
 // READERS
 
 // Little-endian integers are the reverse of big-endian ones.
-uint16_t rt_read_le16(struct rt_reader *r) {
-    return __builtin_bswap16(rt_read_be16(r));
-}
-
 uint32_t rt_read_le32(struct rt_reader *r) {
     return __builtin_bswap32(rt_read_be32(r));
 }

@@ -132,7 +132,6 @@ RT_ALWAYS_INLINE uint64_t rt_read_be64(struct rt_reader *r) {
     return RT_BIG_ENDIAN(64, value);
 }
 
-uint16_t rt_read_le16(struct rt_reader *r);
 uint32_t rt_read_le32(struct rt_reader *r);
 uint64_t rt_read_le64(struct rt_reader *r);
 int64_t rt_read_signed_varint(struct rt_reader *r);  // the lowest bit is the sign (zigzag)
