@@ -1,6 +1,7 @@
 // `geminga produce`: sends messages from the command line, from files or from stdin, like
 // pulsar-client.
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/messages/message_files.h"
