@@ -148,7 +148,7 @@ static void send_to_all(struct ledger_writer *writer, struct ledger_write *write
         slots &= ~ledger_slot_bit(slot);
         slot_failed(writer, write, slot, RT_ETIMEDOUT);
     }
-    if (!writer->err) queue_sends(writer, write, slots);
+    queue_sends(writer, write, slots);
 }
 
 rt_err ledger_writer_add_again(struct ledger_writer *writer, struct ledger_write *write,
@@ -169,7 +169,7 @@ rt_err ledger_writer_add_again(struct ledger_writer *writer, struct ledger_write
         writer->late = 0;
         want_change(writer, late);
     }
-    if (!writer->err) send_to_all(writer, write);
+    send_to_all(writer, write);
     return RT_OK;
 }
 

@@ -54,7 +54,6 @@ struct sim_kv_key {
 
 struct sim_kv_map {
     struct sim_kv_key *head;  // sentinel before the first key
-    struct sim_kv_key *last;  // the head when the map is empty
     struct rt_random random;  // for the heights: affects speed, never results
     size_t key_count;
 };

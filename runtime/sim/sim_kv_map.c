@@ -45,7 +45,6 @@ static void key_free(struct sim_kv_key *key) {
 
 void sim_kv_map_init(struct sim_kv_map *map, unsigned column) {
     map->head = key_new(map, RT_BYTES(NULL, 0), HEIGHT_MAX);
-    map->last = map->head;
     map->key_count = 0;
     rt_random_seed(&map->random, column);
 }
@@ -110,11 +109,7 @@ static struct sim_kv_key *key_insert(struct sim_kv_map *map, struct rt_bytes byt
         levels[level]->next[level] = key;
     }
     key->prev = levels[0];
-    if (key->next[0]) {
-        key->next[0]->prev = key;
-    } else {
-        map->last = key;
-    }
+    if (key->next[0]) key->next[0]->prev = key;
     map->key_count++;
     return key;
 }
@@ -127,11 +122,7 @@ static void key_vanish(struct sim_kv_key *key) {
         assert(levels[level]->next[level] == key);
         levels[level]->next[level] = key->next[level];
     }
-    if (key->next[0]) {
-        key->next[0]->prev = key->prev;
-    } else {
-        map->last = key->prev;
-    }
+    if (key->next[0]) key->next[0]->prev = key->prev;
     map->key_count--;
     key_free(key);
 }

@@ -11,6 +11,7 @@
 #include "tests/sim/client/brokers.h"
 
 enum { MESSAGES = 400, SLOTS = 50, BIG = 9000, PATIENCE_S = 600, SEEDS = 200, MEMORY_SPARE = 4096 };
+enum { FLUSHED = 5 };  // fewer messages than fill a batch
 
 // State of the client's process. The process never crashes, so the pointers stay valid.
 struct world {
@@ -33,11 +34,18 @@ struct world {
     int64_t last_seen[FAKE_PARTITIONS];
     unsigned open_count, closed_count;
     struct rt_task closed[3];
+    struct client_call flush;
+    unsigned flushed;  // messages with a receipt when the flush completed
     struct rt_sim_event trouble;
     size_t memory_after;
 };
 static struct world world;
 static enum proto_pulsar_compression compression;
+static bool flushes;  // only a flush sends a batch that is not full
+
+static unsigned messages_wanted(void) {
+    return flushes ? FLUSHED : MESSAGES;
+}
 
 // Returns the memory in use on the heap of the client's node, without free slabs.
 static size_t memory_now(void) {
@@ -65,7 +73,7 @@ static void sent(struct client_send *send, client_result result, const struct cl
 static void send_more(void) {
     static uint8_t body[BIG];
     struct rt_random *random = rt_loop_random(world.loop);
-    for (unsigned i = 0; i < SLOTS && world.sent < MESSAGES; i++) {
+    for (unsigned i = 0; i < SLOTS && world.sent < messages_wanted(); i++) {
         struct slot *slot = &world.slots[i];
         if (slot->is_busy) continue;
         size_t size = rt_random_chance(random, 20000) ? BIG : 16 + rt_random_below(random, 300);
@@ -86,12 +94,21 @@ static void send_more(void) {
     }
 }
 
+static void flush_done(struct client_call *call, client_result result, const char *why) {
+    (void)call;
+    if (result) rt_sim_fail(world.brokers.sim, "the flush fails: %s", why);
+    world.flushed = world.acknowledged;
+}
+
 static void producer_opened(struct client_producer_owner *owner, client_result result,
                             const char *why) {
     (void)owner;
     if (result) rt_sim_fail(world.brokers.sim, "no producer: %s", why);
     world.open_count++;
-    if (!result) send_more();
+    if (result) return;
+    send_more();
+    world.flush.done = flush_done;
+    if (flushes) client_producer_flush(world.producer, &world.flush);
 }
 
 static void has_room(struct client_producer_owner *owner) {
@@ -160,6 +177,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
                                                 .compression = compression,
                                                 .pending_max = 20,
                                                 .send_timeout_ms = RT_NO_TIMEOUT};
+    if (flushes) producing.batch_delay_us = UINT64_C(2000000) * PATIENCE_S;
     struct client_consumer_options consuming = {
         .topics = topics, .topic_count = 1, .subscription = "s", .queue_size = 30};
     consuming.acks_within_batches = rt_random_chance(rt_loop_random(world.loop), 500000);
@@ -210,7 +228,7 @@ static void migration_run(struct rt_sim_event *event, struct rt_sim *sim) {
 
 static bool is_over(struct rt_sim_condition *condition) {
     (void)condition;
-    return world.acknowledged == MESSAGES && world.arrived == MESSAGES;
+    return world.acknowledged == messages_wanted() && world.arrived == messages_wanted();
 }
 
 static bool is_closed(struct rt_sim_condition *condition) {
@@ -267,6 +285,15 @@ Test(client, a_compressed_message_that_ends_a_batch_keeps_its_own_payload) {
     cr_assert(!rt_sim_failed(world.brokers.sim), "%s", rt_sim_failure(world.brokers.sim));
     rt_sim_free(world.brokers.sim);
     compression = PROTO_PULSAR_COMPRESSION_NONE;
+}
+
+Test(client, a_flush_sends_an_open_batch_and_waits_for_its_receipts) {
+    flushes = true;
+    world_run(1, trouble_run);
+    cr_assert(!rt_sim_failed(world.brokers.sim), "%s", rt_sim_failure(world.brokers.sim));
+    cr_assert_eq(world.flushed, FLUSHED);
+    rt_sim_free(world.brokers.sim);
+    flushes = false;
 }
 
 Test(client, producers_and_consumers_follow_a_topic_to_another_cluster) {

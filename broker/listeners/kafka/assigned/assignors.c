@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdbool.h>
 
-#include "runtime/mem.h"
 #include "runtime/heap.h"
+#include "runtime/mem.h"
 
 // Only long chains of different subscriptions need more. They stay a little uneven.
 enum { PASSES_MAX = 32 };

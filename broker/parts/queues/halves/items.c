@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "runtime/digest/sha256.h"
-#include "runtime/mem.h"
 #include "runtime/heap.h"
+#include "runtime/mem.h"
 
 enum { CHUNK_ITEMS = 128, SLOTS_MIN = 64, HEAP_MIN = 16 };
 
