@@ -32,11 +32,11 @@ gem_program(geminga ""
     messages/message_choice.c messages/message_files.c messages/message_json.c
     migrate/cmd_migrate.c migrate/plan.c migrate/plan_brokers.c migrate/plan_files.c migrate/plan_metadata.c
     migrate/plan_steps.c migrate/plan_tree.c migrate/schemas.c
-    perf/cmd_perf.c perf/perf_check.c perf/perf_consume.c perf/perf_figures.c perf/perf_produce.c
+    perf/cmd_perf.c perf/perf_check.c perf/perf_consume.c perf/perf_stats.c perf/perf_produce.c
     perf/perf_payloads.c perf/perf_topics.c perf/perf_transactions.c
     perf/mqtt_device.c perf/mqtt_fleet.c perf/mqtt_run.c perf/mqtt_traffic.c perf/perf_mqtt.c
     perf/amqp_client.c perf/amqp_replies.c perf/amqp_run.c perf/amqp_traffic.c perf/perf_amqp.c perf/perf_load.c
-    perf/canary_brokers.c perf/canary_checks.c perf/canary_count.c perf/canary_lane.c perf/perf_canary.c
+    perf/canary_brokers.c perf/canary_checks.c perf/canary_count.c perf/canary_probe.c perf/perf_canary.c
     region/cmd_export.c region/export_topic.c
     region/cmd_region.c region/region.c
     region/cmd_status.c region/status_view.c

@@ -215,14 +215,14 @@ static void link_try(struct rt_timer *timer) {
 
 void client_link_open(struct client_link *link, struct client *client, const char *topic,
                       const struct client_link_events *events) {
-    uint64_t patience_ns = client->options.operation_timeout_ms * RT_NS_PER_MS;
+    uint64_t timeout_ns = client->options.operation_timeout_ms * RT_NS_PER_MS;
     *link = (struct client_link){.id = client_next_id(client),
                                  .client = client,
                                  .on_channel = &channel_events,
                                  .events = events,
                                  .topic = rt_strdup(topic),
                                  .state = LINK_WAITING,
-                                 .deadline_ns = rt_loop_now(client->loop) + patience_ns};
+                                 .deadline_ns = rt_loop_now(client->loop) + timeout_ns};
     rt_timer_init(&link->timer, client->loop, link_try, "client.link");
     rt_timer_after(&link->timer, 0);
 }

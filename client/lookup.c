@@ -113,13 +113,13 @@ void client_retried_start(struct client_retried_request *retried, struct client 
                                       struct proto_pulsar_command *),
                           void (*done)(struct client_retried_request *,
                                        const struct client_response *)) {
-    uint64_t patience_ns = client->options.operation_timeout_ms * RT_NS_PER_MS;
+    uint64_t timeout_ns = client->options.operation_timeout_ms * RT_NS_PER_MS;
     client_retried_cancel(retried);  // if it is asked again
     retried->client = client;
     retried->ask = ask;
     retried->done = done;
     retried->failures = 0;
-    retried->deadline_ns = rt_loop_now(client->loop) + patience_ns;
+    retried->deadline_ns = rt_loop_now(client->loop) + timeout_ns;
     rt_timer_init(&retried->retry, client->loop, retried_ask, "client.retried");
     retried_ask(&retried->retry);
 }

@@ -54,7 +54,7 @@ LOG_READERS = {
     "broker/http/search/walk.c",
     "broker/http/topics/backlog.c",
     "broker/parts/compaction/stream.c",
-    "broker/parts/offsets/chunk_ties.c",
+    "broker/parts/offsets/chunk_ranges.c",
     "broker/parts/offsets/cut_chunks.c",
     "broker/parts/offsets/survey.c",
     "broker/parts/queues/halves/views.c",

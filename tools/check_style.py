@@ -55,6 +55,22 @@ BANNED_CALLS = (
 )
 BANNED = {name: (allowed, advice) for names, allowed, advice in BANNED_CALLS for name in names}
 
+# Words that names must not contain: (the usual term, folders where the word is the usual term)
+PRIVATE_WORDS = {
+    "patience": ("timeout", ()),
+    "figure": ("stats", ()),
+    "taker": ("recipient or ready consumer", ()),
+    "parcel": ("packet or envelope", ()),
+    "wish": ("request or options", ()),
+    "standing": ("status or cache", ()),
+    "tour": ("fanout", ()),
+    "canvass": ("broadcast", ()),
+    "census": ("discovery or counter", ()),
+    "lane": ("worker", ("runtime/",)),
+    "companion": ("staging topic", ()),
+    "sight": ("decision or view", ()),
+}
+
 CALL = re.compile(r"(?<![\w.>])([A-Za-z_]\w*)\s*\(")
 # The same in the reversed text, where a search skips from one parenthesis to the next.
 REVERSED_CALL = re.compile(r"\(\s*(\w+)(?![\w.>])")
@@ -118,6 +134,18 @@ def check_words(source, report):
         if "{" in statement or "(" not in statement:
             report.error(source.path, source.line_of(match.start()),
                          f"typedef {match.group(1)}: write 'struct name' where it is used")
+
+
+def check_private_words(source, report):
+    if source.is_test:
+        return  # the names of tests are sentences
+    lowered = source.code.lower()
+    for word, (usual, allowed) in PRIVATE_WORDS.items():
+        if word not in lowered or source.path.startswith(allowed):
+            continue
+        for match in re.finditer(rf"(?<![a-z]){word}(e?s)?(?![a-z])", lowered):
+            report.error(source.path, source.line_of(match.start()),
+                         f"'{match.group()}' in a name: use the field's usual term, such as {usual}")
 
 
 def check_protocol_names(source, report):
@@ -305,6 +333,7 @@ def check_content(source, report):
     check_calls(source, report)
     check_threads(source, report)
     check_words(source, report)
+    check_private_words(source, report)
     check_protocol_names(source, report)
     check_layout(source, report)
     check_guard(source, report)

@@ -47,7 +47,7 @@ struct ledger_fill {
     uint64_t (*pause_ns)(struct ledger_fill *fill, size_t bytes);
     struct ledger_shape shape;  // the least
     // Returns further replicas that the ledger gets if there are bookies for them.
-    struct ledger_wish (*wish)(struct rt_bytes note);
+    struct ledger_preference (*preference)(struct rt_bytes note);
     // RT_OK: the ledger is not archived any more, or does not exist. After an error, try again.
     void (*done)(struct ledger_fill *fill, rt_err err);
     // ----

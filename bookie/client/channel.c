@@ -84,11 +84,11 @@ static void call_enqueue(struct bookies_call *call, enum channel_list list, uint
 // then.
 static void call_give_up(struct bookies_call *call) {
     const struct bookies_options *options = &call->channel->peer->bookies->options;
-    uint64_t patience_ms = options->add_timeout_ms;
-    if (patience_ms < options->read_timeout_ms) patience_ms = options->read_timeout_ms;
+    uint64_t wait_timeout_ms = options->add_timeout_ms;
+    if (wait_timeout_ms < options->read_timeout_ms) wait_timeout_ms = options->read_timeout_ms;
     call->op = NULL;
     rt_list_remove(&call->link);
-    call_enqueue(call, CHANNEL_GIVEN_UP, patience_ms);
+    call_enqueue(call, CHANNEL_GIVEN_UP, wait_timeout_ms);
 }
 
 void bookies_call_cancel(struct bookies_call *call) {

@@ -110,7 +110,7 @@ struct ledger_open;
 typedef void ledger_open_done_fn(struct ledger_open *open, rt_err err);
 
 // More replicas than those of a shape. A new ledger gets as many of them as can be placed. 0: none.
-struct ledger_wish {
+struct ledger_preference {
     unsigned write_quorum, ack_quorum;
 };
 
@@ -127,7 +127,7 @@ struct ledger_open {
     struct rt_arena arena;
     struct rt_task finish;
     struct rt_buf password;
-    struct ledger_wish wish;
+    struct ledger_preference preference;
     bool recovers, delays_changes;
     const struct rt_bytes *forgetful;
     unsigned forgetful_count;
@@ -136,7 +136,7 @@ struct ledger_open {
 
 struct ledger_recipe {
     struct ledger_shape shape;
-    struct ledger_wish wish;
+    struct ledger_preference preference;
     enum proto_digest digest;  // [CRC32C]
     struct rt_bytes password;
     const struct proto_ledger_custom *custom;  // custom metadata

@@ -102,7 +102,7 @@ void ledger_copy_open(struct ledger_client *client, struct ledger_open *open,
     const struct ledger_cut_end *end = &copy->end;
     ledger_open_init(client, open, done);
     open->id = end->id;
-    open->wish = copy->wish;
+    open->preference = copy->preference;
     if (end->id < 0 || end->last_entry < -1 || end->last_entry == INT64_MAX || end->length < 0 ||
         (end->last_entry < 0 && end->length))
         return fail(open, RT_EINVAL);

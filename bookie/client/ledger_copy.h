@@ -36,7 +36,7 @@ struct ledger_copy {
     // none.
     struct ledger_cut_end end;
     struct ledger_shape shape;  // of a new copy, the least
-    struct ledger_wish wish;
+    struct ledger_preference preference;
     bool closes;  // at `end`, without asking a bookie
 };
 

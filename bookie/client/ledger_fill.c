@@ -215,8 +215,8 @@ static bool bookies_choose(struct ledger_filling *self) {
     named->ensemble_size = fill->shape.ensemble_size;
     named->write_quorum = fill->shape.write_quorum;
     named->ack_quorum = fill->shape.ack_quorum;
-    if (!ledger_ensemble_choose(self->client, named, fill->wish(ledger_archive_note(named)), chosen,
-                                &fill->why))
+    if (!ledger_ensemble_choose(self->client, named, fill->preference(ledger_archive_note(named)),
+                                chosen, &fill->why))
         return false;
     self->shape = ledger_shape_of(named);
     ledger_archive_placeholders_put(named, &self->arena);

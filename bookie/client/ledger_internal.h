@@ -198,9 +198,10 @@ bool ledger_is_spread(struct ledger_client *client, const struct ledger_shape *s
                       const struct rt_bytes *members);
 
 // Chooses the ensemble of a ledger that has none: with the shape in `metadata`, or with as many of
-// the wished replicas as can be placed. Writes that shape to `metadata`.
+// the preferred replicas as can be placed. Writes that shape to `metadata`.
 bool ledger_ensemble_choose(struct ledger_client *client, struct proto_ledger_metadata *metadata,
-                            struct ledger_wish wish, struct rt_bytes *bookies, struct rt_why *why);
+                            struct ledger_preference preference, struct rt_bytes *bookies,
+                            struct rt_why *why);
 
 // ARCHIVED LEDGERS (archive.c)
 

@@ -89,11 +89,12 @@ static struct ledger_shape shape_raise(const struct proto_ledger_metadata *least
 }
 
 bool ledger_ensemble_choose(struct ledger_client *client, struct proto_ledger_metadata *metadata,
-                            struct ledger_wish wish, struct rt_bytes *bookies, struct rt_why *why) {
-    unsigned replicas = larger(metadata->write_quorum, wish.write_quorum);
+                            struct ledger_preference preference, struct rt_bytes *bookies,
+                            struct rt_why *why) {
+    unsigned replicas = larger(metadata->write_quorum, preference.write_quorum);
     assert(replicas <= LEDGER_ENSEMBLE_MAX);
     for (; replicas >= metadata->write_quorum; replicas--) {
-        const struct ledger_shape shape = shape_raise(metadata, replicas, wish.ack_quorum);
+        const struct ledger_shape shape = shape_raise(metadata, replicas, preference.ack_quorum);
         if (!ledger_place(client, metadata, &shape, NULL, 0, bookies, why)) continue;
         metadata->ensemble_size = shape.ensemble_size;
         metadata->write_quorum = shape.write_quorum;
@@ -116,7 +117,7 @@ static void creation_go_on(struct ledger_open *open) {
     struct rt_bytes bookies[LEDGER_ENSEMBLE_MAX];
     if (!knows_bookies(client)) return;
     rt_list_remove(&open->link);
-    if (!ledger_ensemble_choose(client, metadata, open->wish, bookies, &open->why)) {
+    if (!ledger_ensemble_choose(client, metadata, open->preference, bookies, &open->why)) {
         ledger_open_finish(open, RT_EUNREACHABLE);
         return;
     }
@@ -163,7 +164,8 @@ bool ledger_client_has_bookies(struct ledger_client *client, const struct ledger
         .ack_quorum = recipe->shape.ack_quorum,
         .custom = custom_copy(&arena, recipe),
         .custom_count = recipe->custom_count + (recipe->isolation != NULL)};
-    const bool has_bookies = ledger_ensemble_choose(client, &metadata, recipe->wish, bookies, &why);
+    const bool has_bookies =
+        ledger_ensemble_choose(client, &metadata, recipe->preference, bookies, &why);
     rt_arena_fini(&arena);
     return has_bookies;
 }
@@ -178,7 +180,7 @@ void ledger_create(struct ledger_client *client, struct ledger_open *open,
         return;
     }
     uint64_t wall_ns = rt_machine_wall_ns(rt_loop_machine(client->loop));
-    open->wish = recipe->wish;
+    open->preference = recipe->preference;
     open->delays_changes = recipe->delays_changes;
     open->id = recipe->has_id ? recipe->id : -1;
     open->metadata = rt_arena_zero(&open->arena, 1, sizeof(*open->metadata));

@@ -181,11 +181,11 @@ static void ask_next(struct entry_read *read) {
 // A read without an answer for speculative_ms goes to another replica as well, and the slow one is
 // asked last from now on.
 void ledger_reads_tick(struct ledger_client *client) {
-    uint64_t patience_ns = client->options.speculative_ms * RT_NS_PER_MS;
+    uint64_t timeout_ns = client->options.speculative_ms * RT_NS_PER_MS;
     uint64_t now = rt_loop_now(client->loop);
     rt_list_each_safe (link, &client->reads) {
         struct entry_read *read = rt_container_of(link, struct entry_read, link);
-        if (now - read->asked_ns < patience_ns) continue;
+        if (now - read->asked_ns < timeout_ns) continue;
         slot_avoid(read->ledger, read->requests[read->request_count - 1].slot);
         ask_next(read);
     }

@@ -43,7 +43,7 @@ struct audit_log {
     struct rt_task stopper, *stopped;
 };
 
-struct audit_parcel {  // a line on its way to the first loop
+struct audit_envelope {  // a line on its way to the first loop
     struct rt_task task;
     struct audit_log *log;
     enum broker_audit_kind kind;
@@ -98,18 +98,18 @@ static void on_written(struct rt_work *work) {
     writing_continue(log);
 }
 
-static void parcel_arrive(struct rt_task *task) {
-    struct audit_parcel *parcel = rt_container_of(task, struct audit_parcel, task);
-    struct audit_log *log = parcel->log;
-    if (log->waiting_bytes[parcel->kind] < WAITING_BYTES_MAX) {
-        log->waiting_bytes[parcel->kind] += parcel->text.size;
-        rt_buf_append(&log->waiting, rt_buf_bytes(&parcel->text));
+static void envelope_arrive(struct rt_task *task) {
+    struct audit_envelope *envelope = rt_container_of(task, struct audit_envelope, task);
+    struct audit_log *log = envelope->log;
+    if (log->waiting_bytes[envelope->kind] < WAITING_BYTES_MAX) {
+        log->waiting_bytes[envelope->kind] += envelope->text.size;
+        rt_buf_append(&log->waiting, rt_buf_bytes(&envelope->text));
     } else {
-        log->dropped[parcel->kind] += parcel->gap ? parcel->gap : 1;
-        rt_counter_add(&log->left_out[parcel->kind], !parcel->gap);
+        log->dropped[envelope->kind] += envelope->gap ? envelope->gap : 1;
+        rt_counter_add(&log->left_out[envelope->kind], !envelope->gap);
     }
-    rt_buf_fini(&parcel->text);
-    rt_free(parcel);
+    rt_buf_fini(&envelope->text);
+    rt_free(envelope);
     writing_continue(log);
 }
 
@@ -117,10 +117,10 @@ static void parcel_arrive(struct rt_task *task) {
 
 static void line_post(struct audit_log *log, enum broker_audit_kind kind, struct rt_buf text,
                       uint64_t gap) {
-    struct audit_parcel *parcel = RT_NEW(struct audit_parcel);
-    *parcel = (struct audit_parcel){.log = log, .kind = kind, .gap = gap, .text = text};
-    rt_task_init(&parcel->task, parcel_arrive, "audit.line");
-    rt_post(rt_machine_loop(log->machine, 0), &parcel->task);
+    struct audit_envelope *envelope = RT_NEW(struct audit_envelope);
+    *envelope = (struct audit_envelope){.log = log, .kind = kind, .gap = gap, .text = text};
+    rt_task_init(&envelope->task, envelope_arrive, "audit.line");
+    rt_post(rt_machine_loop(log->machine, 0), &envelope->task);
 }
 
 static void gap_post(struct audit_log *log, enum broker_audit_kind kind, const char *tenant,

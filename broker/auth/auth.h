@@ -93,7 +93,7 @@ struct broker_permit {
     const char *roles[2];
     struct broker_role_lists lists;  // of each list that is given, one role needs it instead
     struct rt_bytes tenant, space;   // space "": only the tenant's record is read
-    struct broker_access_request wish;
+    struct broker_access_request access_request;
     bool is_audited;                  // a refusal goes to the audit log
     const char *protocol;             // for that log; may be NULL
     struct rt_buf *reason;            // gets the ground of the decision for people; may be NULL

@@ -13,8 +13,8 @@ struct copy {
 };
 
 static bool is_denied(const struct broker_subject *subject, const struct broker_name *topic) {
-    const struct broker_access_request wish = {.action = BROKER_CONSUME, .topic = topic};
-    return topic && broker_rules_ask(subject, &wish).verdict == BROKER_RULES_DENY;
+    const struct broker_access_request access_request = {.action = BROKER_CONSUME, .topic = topic};
+    return topic && broker_rules_ask(subject, &access_request).verdict == BROKER_RULES_DENY;
 }
 
 // Leaves `rules` as it is if the principal has none. Returns false if they are not known.

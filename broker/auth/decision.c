@@ -95,14 +95,15 @@ rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes sp
     return err;
 }
 
-static struct rt_bytes space_of(const struct broker_access_request *wish) {
-    return wish->topic ? broker_name_namespace(wish->topic) : wish->space;
+static struct rt_bytes space_of(const struct broker_access_request *access_request) {
+    return access_request->topic ? broker_name_namespace(access_request->topic)
+                                 : access_request->space;
 }
 
-static bool reads_topic(const struct broker_access_request *wish) {
-    const enum broker_operation operation = wish->question.operation;
-    return wish->topic && wish->topic->is_persistent &&
-           (operation ? operation == BROKER_OP_READ : wish->action == BROKER_CONSUME);
+static bool reads_topic(const struct broker_access_request *access_request) {
+    const enum broker_operation operation = access_request->question.operation;
+    return access_request->topic && access_request->topic->is_persistent &&
+           (operation ? operation == BROKER_OP_READ : access_request->action == BROKER_CONSUME);
 }
 
 // Returns a Deny of Read on `topic`, or with NULL on any topic of the namespace.
@@ -136,15 +137,18 @@ static struct broker_ruling tenant_denial_find(const struct broker_authority *by
 // AMQP asks only for the denials on the topic of a queue, and checks each of its own letters.
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
-                                           const struct broker_access_request *wish) {
+                                           const struct broker_access_request *access_request) {
     const struct broker_ruling silent = {0}, unknown = {.verdict = BROKER_RULES_UNKNOWN};
-    const bool sees_letters = wish->asks_only_denials && wish->question.resource == BROKER_ON_TOPIC;
+    const bool sees_letters =
+        access_request->asks_only_denials && access_request->question.resource == BROKER_ON_TOPIC;
     const struct broker_origins *origins = NULL;
     char room[BROKER_PRINCIPAL_SIZE_MAX];
-    if (!reads_topic(wish) || wish->question.resource > BROKER_ON_TOPIC) return silent;
-    const rt_err err = broker_origins_find(by->tables, wish->topic, &origins);
-    if ((!err && !origins) || !(broker_rule_index_may_deny(by->index, principal_of(role, room)) ||
-                                broker_rule_index_may_deny(by->index, wish->topic->tenant)))
+    if (!reads_topic(access_request) || access_request->question.resource > BROKER_ON_TOPIC)
+        return silent;
+    const rt_err err = broker_origins_find(by->tables, access_request->topic, &origins);
+    if ((!err && !origins) ||
+        !(broker_rule_index_may_deny(by->index, principal_of(role, room)) ||
+          broker_rule_index_may_deny(by->index, access_request->topic->tenant)))
         return silent;
     if (err) return unknown;
     for (size_t i = 0; i < origins->count; i++) {
@@ -154,7 +158,7 @@ struct broker_ruling broker_origins_ruling(const struct broker_authority *by, st
         if (sees_letters && origin->is_in_letters) continue;
         if (!broker_origin_is_unknown(origin))
             ruling = denial_find(by, role, client, origin->space, topic);
-        else if (!broker_rules_name_reader(client, wish->topic))
+        else if (!broker_rules_name_reader(client, access_request->topic))
             ruling = tenant_denial_find(by, role, client, origin->text);
         if (ruling.verdict) return ruling;
     }
@@ -163,16 +167,18 @@ struct broker_ruling broker_origins_ruling(const struct broker_authority *by, st
 
 static struct broker_ruling role_ruling(const struct broker_authority *by, struct rt_bytes role,
                                         struct rt_ip host,
-                                        const struct broker_access_request *wish) {
+                                        const struct broker_access_request *access_request) {
     struct broker_subject subject;
-    if (!space_of(wish).size) return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
-    if (broker_subject_find(by, space_of(wish), role, &subject))
+    if (!space_of(access_request).size)
+        return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+    if (broker_subject_find(by, space_of(access_request), role, &subject))
         return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
     subject.host = host;
-    const struct broker_ruling inherited = broker_origins_ruling(by, role, &subject, wish);
+    const struct broker_ruling inherited =
+        broker_origins_ruling(by, role, &subject, access_request);
     if (inherited.verdict || (!subject.own && !subject.anonymous && !subject.everybody))
         return inherited;
-    return broker_rules_ask(&subject, wish);
+    return broker_rules_ask(&subject, access_request);
 }
 
 static bool has_rules(const struct broker_authority *by) {
@@ -182,7 +188,7 @@ static bool has_rules(const struct broker_authority *by) {
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking) {
     char room[BROKER_PRINCIPAL_SIZE_MAX];
     struct rt_bytes role;
-    if (!reads_topic(asking->wish) || !has_rules(by)) return false;
+    if (!reads_topic(asking->access_request) || !has_rules(by)) return false;
     for (size_t i = 0; i < 2; i++) {
         for (struct party rest = party_of(asking, i); role_next(&rest, &role);) {
             if (broker_rule_index_may_deny(by->index, principal_of(role, room))) return true;
@@ -190,7 +196,7 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
     }
     // A Deny for all clients costs other tenants nothing. Their shadows end with the creator's
     // right.
-    return broker_rule_index_may_deny(by->index, asking->wish->topic->tenant);
+    return broker_rule_index_may_deny(by->index, asking->access_request->topic->tenant);
 }
 
 // ONE ROLE
@@ -200,15 +206,15 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
 // compaction, a system topic loses policies that only superusers may change. Delayed messages
 // reach their topic with the broker's rights, and are checked for that topic when they are sent.
 static bool is_protected(const struct broker_config *config, const char *role,
-                         const struct broker_access_request *wish) {
+                         const struct broker_access_request *access_request) {
     const char *replicators = config->replicator_roles;
-    if (!wish->topic) return false;
-    const enum broker_half_role half = broker_half_role_of(wish->topic, NULL);
+    if (!access_request->topic) return false;
+    const enum broker_half_role half = broker_half_role_of(access_request->topic, NULL);
     const bool has_delays = half == BROKER_HALF_DELAYS || half == BROKER_HALF_UNSENT_DELAYS;
-    if (!has_delays && !broker_name_is_system(wish->topic)) return false;
-    if (has_delays && wish->action == BROKER_CONSUME) return true;
-    if (broker_cursor_is_internal(wish->subscription)) return true;
-    return wish->action == BROKER_PRODUCE &&
+    if (!has_delays && !broker_name_is_system(access_request->topic)) return false;
+    if (has_delays && access_request->action == BROKER_CONSUME) return true;
+    if (broker_cursor_is_internal(access_request->subscription)) return true;
+    return access_request->action == BROKER_PRODUCE &&
            !(replicators && rt_comma_list_has(replicators, rt_bytes_of(role)));
 }
 
@@ -230,57 +236,60 @@ static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *
 // role_decide then asks for its owner.
 static struct broker_decision grants_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role,
-                                            const struct broker_access_request *wish) {
-    const enum broker_resource resource = wish->question.resource;
+                                            const struct broker_access_request *access_request) {
+    const enum broker_resource resource = access_request->question.resource;
     struct broker_ruling claim = {0};
-    if (!broker_grants_allow(asking->tenant, asking->space, role, wish))
+    if (!broker_grants_allow(asking->tenant, asking->space, role, access_request))
         return decided(RT_EACCESS, BROKER_BY_NOTHING, claim);
     if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
-        claim = broker_rule_index_claim(by->index, space_of(wish), &wish->question);
+        claim =
+            broker_rule_index_claim(by->index, space_of(access_request), &access_request->question);
     if (claim.verdict == BROKER_RULES_UNKNOWN)
         return decided(RT_EUNREACHABLE, BROKER_BY_NOTHING, claim);
     return claim.rule ? decided(RT_EACCESS, BROKER_BY_CLAIM, claim)
                       : decided(RT_OK, BROKER_BY_GRANT, claim);
 }
 
-static struct broker_decision wish_decide(const struct broker_authority *by,
-                                          const struct broker_asking *asking, const char *role,
-                                          const struct broker_access_request *wish) {
+static struct broker_decision request_decide(const struct broker_authority *by,
+                                             const struct broker_asking *asking, const char *role,
+                                             const struct broker_access_request *access_request) {
     const struct broker_ruling none = {0};
     struct broker_decision decision;
-    if (is_protected(by->config, role, wish))
+    if (is_protected(by->config, role, access_request))
         return decided(RT_EACCESS, BROKER_BY_PROTECTION, none);
     const struct broker_ruling ruling =
-        role_ruling(by, rt_bytes_of(role), asking->lists.host, wish);
+        role_ruling(by, rt_bytes_of(role), asking->lists.host, access_request);
     if (ruling_refuses(ruling, &decision)) return decision;
-    if (ruling.verdict == BROKER_RULES_ALLOW && broker_grants_admit(asking->space, role, wish))
+    if (ruling.verdict == BROKER_RULES_ALLOW &&
+        broker_grants_admit(asking->space, role, access_request))
         return decided(RT_OK, BROKER_BY_RULE, ruling);
     if (broker_grants_name_administrator(asking->tenant, role))
         return decided(RT_OK, BROKER_BY_ADMINISTRATOR, none);
     if (ruling.verdict == BROKER_RULES_OMIT) return decided(RT_EACCESS, BROKER_BY_OMISSION, ruling);
-    return grants_decide(by, asking, role, wish);
+    return grants_decide(by, asking, role, access_request);
 }
 
 // A producer that has a subscription created needs the right to consume it. The subscription of a
 // share group needs the right on that group, by whichever protocol it is reached.
 static struct broker_decision rights_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role) {
-    const struct rt_bytes subscription = asking->wish->subscription;
-    struct broker_access_request wish = *asking->wish;
-    wish.uses_wildcards = by->config->authorizes_wildcards;
-    const bool creates = wish.action == BROKER_PRODUCE && subscription.size;
-    if (creates) wish.subscription.size = 0;
-    const struct broker_decision first = wish_decide(by, asking, role, &wish);
-    if (first.err || !subscription.size || wish.question.resource != BROKER_ON_DEFAULT)
+    const struct rt_bytes subscription = asking->access_request->subscription;
+    struct broker_access_request access_request = *asking->access_request;
+    access_request.uses_wildcards = by->config->authorizes_wildcards;
+    const bool creates = access_request.action == BROKER_PRODUCE && subscription.size;
+    if (creates) access_request.subscription.size = 0;
+    const struct broker_decision first = request_decide(by, asking, role, &access_request);
+    if (first.err || !subscription.size || access_request.question.resource != BROKER_ON_DEFAULT)
         return first;
-    wish.action = BROKER_CONSUME;
-    wish.subscription = subscription;
-    struct broker_decision next = creates ? wish_decide(by, asking, role, &wish) : first;
+    access_request.action = BROKER_CONSUME;
+    access_request.subscription = subscription;
+    struct broker_decision next =
+        creates ? request_decide(by, asking, role, &access_request) : first;
     struct rt_bytes group = subscription;
     if (!next.err && broker_share_prefix_strip(&group)) {
-        wish.question = (struct broker_question){
+        access_request.question = (struct broker_question){
             .resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ, .name = group};
-        next = wish_decide(by, asking, role, &wish);
+        next = request_decide(by, asking, role, &access_request);
     }
     return next.err ? next : first;
 }
@@ -292,7 +301,7 @@ static rt_err owner_check(const struct broker_authority *by, const struct broker
     const rt_err err = broker_owner_find(by->tables, owned, &owner);
     if (err == RT_ENOTFOUND || (!err && rt_bytes_equal(owner->role, rt_bytes_of(role))))
         return RT_OK;
-    const struct broker_access_request of_name = {.action = asking->wish->action,
+    const struct broker_access_request of_name = {.action = asking->access_request->action,
                                                   .space = owned->space,
                                                   .accepts_any_topic = true,
                                                   .question = owned->question};
@@ -308,7 +317,7 @@ static rt_err group_owners_check(const struct broker_authority *by,
                                  const struct broker_asking *asking, const char *role) {
     struct broker_owned owned = {
         .kind = BROKER_OWNED_KAFKA_GROUP,
-        .space = space_of(asking->wish),
+        .space = space_of(asking->access_request),
         .question = {.resource = BROKER_ON_GROUP, .operation = BROKER_OP_READ}};
     const struct broker_table *table = NULL;
     const struct broker_entry *entry;
@@ -328,10 +337,11 @@ static rt_err group_owners_check(const struct broker_authority *by,
 static struct broker_decision role_decide(const struct broker_authority *by,
                                           const struct broker_asking *asking, const char *role) {
     const struct broker_decision decision = rights_decide(by, asking, role);
-    const bool changes_all = asking->wish->changes_all && !asking->wish->subscription.size;
+    const bool changes_all =
+        asking->access_request->changes_all && !asking->access_request->subscription.size;
     struct broker_owned owned;
     if (decision.err || !asking->roles[0]) return decision;
-    const bool has_name = broker_owned_of(asking->wish, &owned);
+    const bool has_name = broker_owned_of(asking->access_request, &owned);
     if ((!has_name && !changes_all) || broker_grants_name_administrator(asking->tenant, role))
         return decision;
     rt_err err = has_name ? owner_check(by, asking, role, &owned) : RT_OK;
@@ -345,13 +355,13 @@ static struct broker_decision role_decide(const struct broker_authority *by,
 
 // A Deny for one of the roles holds for the client.
 static struct broker_ruling party_ruling(const struct broker_authority *by, struct party party,
-                                         const struct broker_access_request *wish,
+                                         const struct broker_access_request *access_request,
                                          struct rt_bytes *role) {
     // As with grants, the role that only names a client with a list has no rights of its own.
     bool counts = !party.list;
     struct broker_ruling result = {.verdict = BROKER_RULES_SILENT};
     while (role_next(&party, role)) {
-        const struct broker_ruling ruling = role_ruling(by, *role, party.host, wish);
+        const struct broker_ruling ruling = role_ruling(by, *role, party.host, access_request);
         if (ruling.verdict >= BROKER_RULES_DENY) return ruling;
         if (counts && ruling.verdict && result.verdict != BROKER_RULES_ALLOW) result = ruling;
         counts = true;
@@ -384,11 +394,12 @@ static struct broker_decision party_decide(const struct broker_authority *by,
     const rt_err err = by->config->authorizes
                            ? broker_superuser_find(by, party.role, party.list, true, &role)
                            : RT_OK;
-    const bool asks_all_roles = party.list || asking->wish->asks_only_denials;
-    if (!err || (asks_all_roles &&
-                 ruling_refuses(party_ruling(by, party, asking->wish, &role), &decision))) {
+    const bool asks_all_roles = party.list || asking->access_request->asks_only_denials;
+    if (!err ||
+        (asks_all_roles &&
+         ruling_refuses(party_ruling(by, party, asking->access_request, &role), &decision))) {
         decision.role = role;
-    } else if (asking->wish->asks_only_denials) {
+    } else if (asking->access_request->asks_only_denials) {
         decision = (struct broker_decision){.role = rt_bytes_of(party.role)};
     } else if (party.list) {
         decision = list_decide(by, asking, party);
@@ -419,7 +430,7 @@ struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
         struct rt_bytes role;
         if (!broker_superuser_find(by, party.role, party.list, true, &role)) continue;
         if (!party.role) party.role = "";
-        const struct broker_ruling ruling = party_ruling(by, party, asking->wish, &role);
+        const struct broker_ruling ruling = party_ruling(by, party, asking->access_request, &role);
         if (ruling.verdict >= BROKER_RULES_DENY) return ruling;
         if (result.verdict == BROKER_RULES_ALLOW || ruling.verdict == BROKER_RULES_OMIT)
             result = ruling;
@@ -431,7 +442,7 @@ struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
 bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
                             enum broker_action action, struct rt_bytes topic) {
     struct broker_name name;
-    client.wish = &(struct broker_access_request){.action = action, .topic = &name};
+    client.access_request = &(struct broker_access_request){.action = action, .topic = &name};
     return has_rules(by) && !broker_name_parse(topic, &name) &&
            broker_decide_by_rules(by, &client).verdict >= BROKER_RULES_DENY;
 }
@@ -440,15 +451,18 @@ bool broker_topic_is_denied(const struct broker_authority *by, struct broker_ask
 
 static void grant_print(const struct broker_authority *by, const struct broker_asking *asking,
                         const char *role, struct rt_buf *out) {
-    const struct broker_access_request *wish = asking->wish;
+    const struct broker_access_request *access_request = asking->access_request;
     const struct broker_access_request of_space = {
-        .action = wish->action, .uses_wildcards = by->config->authorizes_wildcards};
+        .action = access_request->action, .uses_wildcards = by->config->authorizes_wildcards};
     const bool is_of_space = broker_grants_allow(NULL, asking->space, role, &of_space);
-    const struct rt_bytes name = is_of_space || !wish->topic ? space_of(wish) : wish->topic->full;
-    rt_buf_print(out, "Pulsar grant: %s may %s on %s %.*s", role, broker_action_name(wish->action),
-                 is_of_space   ? "the namespace"
-                 : wish->topic ? "the topic"
-                               : "a topic of",
+    const struct rt_bytes name = is_of_space || !access_request->topic
+                                     ? space_of(access_request)
+                                     : access_request->topic->full;
+    rt_buf_print(out, "Pulsar grant: %s may %s on %s %.*s", role,
+                 broker_action_name(access_request->action),
+                 is_of_space             ? "the namespace"
+                 : access_request->topic ? "the topic"
+                                         : "a topic of",
                  (int)name.size, (const char *)name.data);
 }
 
@@ -456,18 +470,20 @@ static void grant_print(const struct broker_authority *by, const struct broker_a
 static void unknown_origins_print(const struct broker_authority *by,
                                   const struct broker_asking *asking, struct rt_bytes role,
                                   struct rt_buf *out) {
-    const struct broker_access_request *wish = asking->wish;
+    const struct broker_access_request *access_request = asking->access_request;
     const struct broker_origins *origins = NULL;
     struct broker_subject subject;
-    if (!reads_topic(wish) || broker_origins_find(by->tables, wish->topic, &origins) ||
-        broker_subject_find(by, space_of(wish), role, &subject))
+    if (!reads_topic(access_request) ||
+        broker_origins_find(by->tables, access_request->topic, &origins) ||
+        broker_subject_find(by, space_of(access_request), role, &subject))
         return;
     subject.host = asking->lists.host;
-    if (broker_rules_name_reader(&subject, wish->topic) ||
-        broker_rules_ask(&subject, wish).verdict == BROKER_RULES_DENY)
+    if (broker_rules_name_reader(&subject, access_request->topic) ||
+        broker_rules_ask(&subject, access_request).verdict == BROKER_RULES_DENY)
         return;
-    const struct broker_origin all = {
-        .text = wish->topic->tenant, .space = wish->topic->tenant, .is_in_letters = true};
+    const struct broker_origin all = {.text = access_request->topic->tenant,
+                                      .space = access_request->topic->tenant,
+                                      .is_in_letters = true};
     if (broker_origins_cover(origins, &all))
         rt_buf_print(out,
                      "The topic may hold dead letters of any topic of its tenant, so a role "
@@ -483,7 +499,7 @@ void broker_decision_print(const struct broker_authority *by, const struct broke
     switch (decision->ground) {
     case BROKER_BY_NOTHING:
         rt_buf_print(out, decision->err ? "No rule or grant permits it" : "No rule denies it");
-        if (decision->err && broker_wish_shows_groups(asking->wish))
+        if (decision->err && broker_access_shows_groups(asking->access_request))
             rt_buf_print(out,
                          ". It shows the groups of all roles, so it needs a grant or an ACL on "
                          "this topic itself");
@@ -504,7 +520,7 @@ void broker_decision_print(const struct broker_authority *by, const struct broke
     case BROKER_BY_CLAIM:
         if (ruling->rule)
             rt_buf_print(out, "A grant does not reach what an ACL gives away. ");
-        else if (broker_owned_of(asking->wish, &owned))
+        else if (broker_owned_of(asking->access_request, &owned))
             broker_owner_print(by->tables, &owned, out);
         else
             rt_buf_print(out, "A group of the namespace belongs to another role");

@@ -17,12 +17,12 @@ struct broker_authority {
     struct broker_rule_index *index;
 };
 
-// A client and its wish. All of it is borrowed.
+// A client and its request. All of it is borrowed.
 struct broker_asking {
     const char *roles[2];  // both need the permission; NULL: none. The second is a proxy's.
     struct broker_role_lists lists;  // of each list that is given, one role needs it instead
     const json_t *tenant, *space;    // the records of /admin/policies; NULL: there is none
-    const struct broker_access_request *wish;
+    const struct broker_access_request *access_request;
 };
 
 enum broker_ground {
@@ -49,7 +49,7 @@ struct broker_decision broker_decide(const struct broker_authority *by,
 // The part of it that needs no records. A superuser gets BROKER_RULES_ALLOW.
 struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
                                             const struct broker_asking *asking);
-// Whether a rule denies the action on the topic with this full name. `client` needs no wish.
+// Whether a rule denies the action on the topic with this full name. `client` needs no request.
 bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
                             enum broker_action action, struct rt_bytes topic);
 // Appends the ground for people, in one line.
@@ -63,12 +63,13 @@ rt_err broker_superuser_find(const struct broker_authority *by, const char *role
 // Finds the rules of "tenant/namespace" for a role. After an error nothing is known.
 rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
                            struct rt_bytes role, struct broker_subject *subject);
-// Whether the wish is to read a topic with dead letters of one that the role is denied (origins.h).
-// Of `client` only the host counts. The verdict is BROKER_RULES_SILENT, _DENY or _UNKNOWN.
+// Whether the request is to read a topic with dead letters of one that the role is denied
+// (origins.h). Of `client` only the host counts. The verdict is BROKER_RULES_SILENT, _DENY or
+// _UNKNOWN.
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
-                                           const struct broker_access_request *wish);
-// Whether the wish is to read a topic, and an ACL of any namespace may deny the client one. Then
+                                           const struct broker_access_request *access_request);
+// Whether the request is to read a topic, and an ACL of any namespace may deny the client one. Then
 // the topic must not be a shadow of a denied one.
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking);
 

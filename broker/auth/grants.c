@@ -140,7 +140,7 @@ static struct rt_bytes partitioned_name(const struct broker_name *topic) {
 // and write them. The same holds for reading the offsets of all groups.
 static bool is_shared(const struct broker_access_request *request) {
     return request->action == BROKER_LOOKUP || !request->topic ||
-           (!broker_name_is_system(request->topic) && !broker_wish_shows_groups(request));
+           (!broker_name_is_system(request->topic) && !broker_access_shows_groups(request));
 }
 
 static bool is_granted_on_any(json_t *topics, const char *role,

@@ -32,13 +32,13 @@ static bool subscription_own(struct broker_owned *owned, struct rt_bytes name) {
 }
 
 // A group of producers is to RocketMQ what a transactional id is to Kafka.
-static bool companion_own(struct broker_owned *owned, const struct broker_name *topic) {
+static bool staging_own(struct broker_owned *owned, const struct broker_name *topic) {
     struct rt_bytes target;
     const enum broker_half_role half = broker_half_role_of(topic, &target);
-    if (half != BROKER_HALF_COMPANION && half != BROKER_HALF_LETTERS) return false;
+    if (half != BROKER_HALF_STAGING && half != BROKER_HALF_LETTERS) return false;
     const uint8_t *group = topic->local.data + strlen(BROKER_HALF_PREFIX);
     const size_t group_size = (size_t)(target.data - group) - 1;
-    owned->kind = BROKER_OWNED_COMPANION;
+    owned->kind = BROKER_OWNED_STAGING;
     owned->name = RT_BYTES(group, group_size + 1 + target.size);
     owned->question = (struct broker_question){.resource = BROKER_ON_TRANSACTIONAL_ID,
                                                .operation = BROKER_OP_WRITE,
@@ -46,11 +46,13 @@ static bool companion_own(struct broker_owned *owned, const struct broker_name *
     return owned->name.size <= BROKER_OWNED_NAME_MAX;
 }
 
-bool broker_owned_of(const struct broker_access_request *wish, struct broker_owned *owned) {
-    const struct broker_question *question = &wish->question;
+bool broker_owned_of(const struct broker_access_request *access_request,
+                     struct broker_owned *owned) {
+    const struct broker_question *question = &access_request->question;
     *owned = (struct broker_owned){.kind = BROKER_OWNED_TRANSACTIONAL_ID,
-                                   .space = wish->topic ? broker_name_namespace(wish->topic)
-                                                        : wish->space,
+                                   .space = access_request->topic
+                                                ? broker_name_namespace(access_request->topic)
+                                                : access_request->space,
                                    .name = question->name,
                                    .question = *question};
     if (question->resource == BROKER_ON_TRANSACTIONAL_ID) return true;
@@ -58,30 +60,32 @@ bool broker_owned_of(const struct broker_access_request *wish, struct broker_own
         return group_own(
             owned, rt_bytes_equal(question->client, RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ)),
             question->name);
-    if (wish->action != BROKER_PRODUCE && wish->action != BROKER_CONSUME) return false;
-    if (wish->topic && companion_own(owned, wish->topic)) return true;
-    return question->resource == BROKER_ON_DEFAULT && subscription_own(owned, wish->subscription);
+    if (access_request->action != BROKER_PRODUCE && access_request->action != BROKER_CONSUME)
+        return false;
+    if (access_request->topic && staging_own(owned, access_request->topic)) return true;
+    return question->resource == BROKER_ON_DEFAULT &&
+           subscription_own(owned, access_request->subscription);
 }
 
 // Of the grants on topics only that on `topic` counts, so the cost does not grow with their number.
-bool broker_group_description_wish(const struct broker_name *topic, struct rt_bytes subscription,
-                                   struct broker_access_request *wish) {
+bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
+                                     struct broker_access_request *access_request) {
     struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
     (void)subscription_own(&owned, subscription);  // a group that can have no owner counts too
     if (owned.question.resource != BROKER_ON_GROUP) return false;
-    *wish = (struct broker_access_request){.action = BROKER_CONSUME,
-                                           .topic = topic,
-                                           .subscription = owned.name,
-                                           .question = owned.question};
-    wish->question.operation = BROKER_OP_DESCRIBE;
+    *access_request = (struct broker_access_request){.action = BROKER_CONSUME,
+                                                     .topic = topic,
+                                                     .subscription = owned.name,
+                                                     .question = owned.question};
+    access_request->question.operation = BROKER_OP_DESCRIBE;
     if (owned.kind == BROKER_OWNED_ROCKETMQ_GROUP)
-        wish->question.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
+        access_request->question.client = RT_BYTES_LITERAL(BROKER_OWNED_BY_ROCKETMQ);
     return true;
 }
 
-bool broker_wish_shows_groups(const struct broker_access_request *wish) {
-    return wish->topic && wish->action == BROKER_CONSUME &&
-           rt_bytes_equal(broker_name_base_local(wish->topic),
+bool broker_access_shows_groups(const struct broker_access_request *access_request) {
+    return access_request->topic && access_request->action == BROKER_CONSUME &&
+           rt_bytes_equal(broker_name_base_local(access_request->topic),
                           RT_BYTES_LITERAL("__consumer_offsets"));
 }
 

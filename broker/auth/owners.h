@@ -1,5 +1,6 @@
-// Names that belong to the role that first used them: groups, transactional ids, and the companions
-// of RocketMQ's producer groups. broker/service/identity/ownership.h stores and removes owners.
+// Names that belong to the role that first used them: groups, transactional ids, and the staging
+// topics of RocketMQ's producer groups. broker/service/identity/ownership.h stores and removes
+// owners.
 //
 // They are the entries of BROKER_TABLE_OWNERS. The key is the letter of the kind and the name; the
 // value is a claim, {"role": …, "cluster": that has state of the name, "ms": of the first use}. The
@@ -16,7 +17,7 @@ enum broker_owned_kind {
     BROKER_OWNED_KAFKA_GROUP = 'k',
     BROKER_OWNED_ROCKETMQ_GROUP = 'r',
     BROKER_OWNED_TRANSACTIONAL_ID = 't',
-    BROKER_OWNED_COMPANION = 'h'  // GROUP.TOPIC (broker/names/staging_topics.h)
+    BROKER_OWNED_STAGING = 'h'  // GROUP.TOPIC (broker/names/staging_topics.h)
 };
 
 // The `client` of a question about a group of RocketMQ. Kafka's group of that name is another one.
@@ -37,14 +38,16 @@ struct broker_name_owner {
 };
 extern const struct broker_table_form broker_owners_form;
 
-// Finds the name that the wish reaches, also through the subscription of a group. `owned` borrows.
-bool broker_owned_of(const struct broker_access_request *wish, struct broker_owned *owned);
-// Makes the wish to describe the group behind a subscription. False: it stands for no group. `wish`
+// Finds the name that the request reaches, also through the subscription of a group. `owned`
 // borrows.
-bool broker_group_description_wish(const struct broker_name *topic, struct rt_bytes subscription,
-                                   struct broker_access_request *wish);
-// Whether the wish is to read Kafka's __consumer_offsets, which shows the groups of all roles.
-bool broker_wish_shows_groups(const struct broker_access_request *wish);
+bool broker_owned_of(const struct broker_access_request *access_request,
+                     struct broker_owned *owned);
+// Builds the request to describe the group behind a subscription. False: it stands for no group.
+// `access_request` borrows.
+bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
+                                     struct broker_access_request *access_request);
+// Whether the request is to read Kafka's __consumer_offsets, which shows the groups of all roles.
+bool broker_access_shows_groups(const struct broker_access_request *access_request);
 // Empty: the name is too long or no text, so it can have no owner.
 struct rt_bytes broker_owned_key(const struct broker_owned *owned,
                                  uint8_t room[BROKER_OWNED_KEY_MAX]);

@@ -22,33 +22,35 @@ rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
 
 // THE AUDIT LOG
 
-static void resource_print(const struct broker_access_request *wish, struct rt_buf *out) {
-    const struct broker_question *question = &wish->question;
+static void resource_print(const struct broker_access_request *access_request, struct rt_buf *out) {
+    const struct broker_question *question = &access_request->question;
     if (question->resource <= BROKER_ON_TOPIC)
-        return rt_buf_append(out, wish->topic ? wish->topic->full : wish->space);
+        return rt_buf_append(out, access_request->topic ? access_request->topic->full
+                                                        : access_request->space);
     rt_buf_print(out, "%s ", broker_resource_name(question->resource));
     rt_buf_append(out, question->name);
     if (question->key.size) rt_buf_print(out, " ");
     rt_buf_append(out, question->key);
     rt_buf_print(out, question->name.size || question->key.size ? " in " : "of ");
-    rt_buf_append(out, wish->topic ? broker_name_namespace(wish->topic) : wish->space);
+    rt_buf_append(out, access_request->topic ? broker_name_namespace(access_request->topic)
+                                             : access_request->space);
 }
 
 void broker_auth_audit_denial(const struct broker_auth *auth, const struct broker_asking *asking,
                               const struct broker_decision *decision, const char *protocol) {
     const struct broker_authority by = broker_auth_authority(auth);
-    const struct broker_access_request *wish = asking->wish;
-    const enum broker_operation operation = wish->question.operation;
-    const struct rt_bytes tenant =
-        wish->topic ? wish->topic->tenant : broker_tenant_of(wish->space);
+    const struct broker_access_request *access_request = asking->access_request;
+    const enum broker_operation operation = access_request->question.operation;
+    const struct rt_bytes tenant = access_request->topic ? access_request->topic->tenant
+                                                         : broker_tenant_of(access_request->space);
     struct rt_buf resource = {0}, detail = {0};
     char host[RT_IP_TEXT_SIZE];
     rt_ip_print(&asking->lists.host, host);
-    resource_print(wish, &resource);
+    resource_print(access_request, &resource);
     broker_decision_print(&by, asking, decision, &detail);
     rt_buf_append(&detail, RT_BYTES("", 1));
     const bool is_owned = decision->ground == BROKER_BY_CLAIM && !decision->ruling.rule;
-    if ((is_owned || broker_wish_shows_groups(wish)) &&
+    if ((is_owned || broker_access_shows_groups(access_request)) &&
         rt_log_allows(&by.index->log_limit, "broker"))
         rt_log_warn("broker",
                     "refused what belongs to another role role=%s resource=\"%.*s\" why=\"%s\"",
@@ -60,7 +62,8 @@ void broker_auth_audit_denial(const struct broker_auth *auth, const struct broke
         .proxy = asking->roles[1],
         .peer = broker_host_is_known(&asking->lists.host) ? host : NULL,
         .protocol = protocol,
-        .action = operation ? broker_operation_name(operation) : broker_action_name(wish->action),
+        .action = operation ? broker_operation_name(operation)
+                            : broker_action_name(access_request->action),
         .tenant = tenant,
         .resource = rt_buf_bytes(&resource),
         .detail = (const char *)detail.data};
@@ -88,12 +91,12 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
                                          permit->lists,
                                          permit->tenant_record,
                                          permit->space_record,
-                                         &permit->wish};
+                                         &permit->access_request};
     struct broker_decision *decision = &permit->decision;
     *decision = broker_decide(&by, &asking);
     if (!decision->err && permit->source_count) {
         struct broker_asking of_source = asking;
-        of_source.wish = &(struct broker_access_request){
+        of_source.access_request = &(struct broker_access_request){
             .action = BROKER_CONSUME, .topic = &permit->source, .asks_only_denials = true};
         const struct broker_decision denial = broker_decide(&by, &of_source);
         if (denial.err) *decision = denial;
@@ -160,7 +163,7 @@ static void on_partitions(struct meta_record_op *op, rt_err err) {
 
 static void source_seek(struct broker_permit *permit) {
     struct rt_buf path = {0};
-    if (!permit->source_count) permit->source = *permit->wish.topic;
+    if (!permit->source_count) permit->source = *permit->access_request.topic;
     broker_partitions_path(&permit->source, &path);
     path_read(permit, &path, on_partitions);
 }
@@ -231,8 +234,8 @@ void broker_permit_ask(struct broker_permit *permit, struct meta_records *record
     permit->has_tenant = permit->is_canceled = false;
     permit->source_count = 0;
     permit->decision = (struct broker_decision){0};
-    if (permit->space.size && !permit->wish.topic)
-        permit->wish.space =
+    if (permit->space.size && !permit->access_request.topic)
+        permit->access_request.space =
             rt_bytes_of(rt_arena_print(&permit->arena, "%.*s/%.*s", (int)permit->tenant.size,
                                        (const char *)permit->tenant.data, (int)permit->space.size,
                                        (const char *)permit->space.data));

@@ -14,7 +14,7 @@
 
 #define CONTENT RT_BYTES_LITERAL("A broker has tried this place. This object may be deleted.\n")
 
-enum { PATIENCE_MS = 2000, STEP_MS = 10000, GIVEN_UP_MS = 50 };
+enum { TIMEOUT_MS = 2000, STEP_MS = 10000, GIVEN_UP_MS = 50 };
 enum { OFFLOAD, BACKUPS, PLACES };
 static const unsigned kinds[PLACES] = {BROKER_OFFLOAD_PLACE, BROKER_BACKUP_PLACE};
 
@@ -265,7 +265,7 @@ static void place_begin(struct store_trial_state *self) {
     if (self->at >= PLACES || self->err || self->is_canceled || trial->is_of_copy)
         return finish(self);
     struct backup_place *place = &self->places[self->at];
-    place->settings.patience_ms = PATIENCE_MS;
+    place->settings.wait_timeout_ms = TIMEOUT_MS;
     error_note(self, END, object_store_open(trial->loop, &place->settings, &place->store, &why),
                &why);
     if (self->err) return finish(self);

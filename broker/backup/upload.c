@@ -19,7 +19,7 @@ static void fail(struct backup_upload *self, rt_err err, const struct rt_why *wh
     if (self->err) return;
     self->err = err;
     self->why = *why;
-    for (unsigned i = 0; i < BACKUP_LANES; i++) backup_reader_cancel(&self->lanes[i].reader);
+    for (unsigned i = 0; i < BACKUP_WORKERS; i++) backup_reader_cancel(&self->workers[i].reader);
 }
 
 // CHECKPOINTS
@@ -29,11 +29,11 @@ static const struct backup_piece *pieces_copy(const struct rt_buf *pieces, struc
     return pieces->size ? memcpy(copy, pieces->data, pieces->size) : copy;
 }
 
-static void lane_describe(const struct backup_lane *lane, struct backup_ledger *ledger,
-                          struct rt_arena *arena) {
-    ledger->pieces = pieces_copy(&lane->pieces, arena);
-    ledger->piece_count = lane->pieces.size / sizeof(struct backup_piece);
-    ledger->length = lane->pieces_length;
+static void worker_describe(const struct backup_worker *worker, struct backup_ledger *ledger,
+                            struct rt_arena *arena) {
+    ledger->pieces = pieces_copy(&worker->pieces, arena);
+    ledger->piece_count = worker->pieces.size / sizeof(struct backup_piece);
+    ledger->length = worker->pieces_length;
 }
 
 static void on_checkpoint(struct backup_checkpoint *checkpoint) {
@@ -65,9 +65,11 @@ static void checkpoint_begin(struct backup_upload *self) {
     size_t size = plan->ledger_count * sizeof(*plan->ledgers);
     struct backup_ledger *ledgers = rt_arena_alloc(&checkpoint->arena, size);
     checkpoint->manifest.ledgers = memcpy(ledgers, plan->ledgers, size);
-    for (const struct backup_lane *lane = self->lanes; lane < self->lanes + BACKUP_LANES; lane++) {
-        if (lane->job && lane->taken == lane->job->ledger->piece_count)
-            lane_describe(lane, &ledgers[lane->job->ledger - plan->ledgers], &checkpoint->arena);
+    for (const struct backup_worker *worker = self->workers;
+         worker < self->workers + BACKUP_WORKERS; worker++) {
+        if (worker->job && worker->taken == worker->job->ledger->piece_count)
+            worker_describe(worker, &ledgers[worker->job->ledger - plan->ledgers],
+                            &checkpoint->arena);
     }
     self->is_at_checkpoint = true;
     self->checkpoint_packs = self->pack_number;
@@ -114,14 +116,14 @@ static void pack_save(struct backup_upload *self) {
         checkpoint_begin(self);
 }
 
-static void piece_store(struct backup_lane *lane, struct backup_piece piece,
+static void piece_store(struct backup_worker *worker, struct backup_piece piece,
                         struct rt_bytes bytes) {
-    struct backup_upload *self = lane->upload;
+    struct backup_upload *self = worker->upload;
     piece.pack = BACKUP_PACK(self->plan->id, self->pack_number);
     piece.offset = self->pack.size;
     piece.size = (uint32_t)bytes.size;
     rt_buf_append(&self->pack, bytes);
-    rt_buf_append(&lane->pieces, RT_BYTES(&piece, sizeof(piece)));
+    rt_buf_append(&worker->pieces, RT_BYTES(&piece, sizeof(piece)));
 }
 
 static void rate_charge(struct backup_upload *self, size_t size) {
@@ -134,177 +136,179 @@ static void rate_charge(struct backup_upload *self, size_t size) {
 
 // If a piece cannot be read or is damaged, its ledger is read anew.
 static void on_piece(struct object_get *get, rt_err err) {
-    struct backup_lane *lane = rt_container_of(get, struct backup_lane, get);
-    struct backup_ledger *ledger = lane->job->ledger;
-    const struct backup_piece *piece = &ledger->pieces[lane->taken++];
+    struct backup_worker *worker = rt_container_of(get, struct backup_worker, get);
+    struct backup_ledger *ledger = worker->job->ledger;
+    const struct backup_piece *piece = &ledger->pieces[worker->taken++];
     struct backup_piece_reader reader;
-    lane->is_busy = false;
-    rt_arena_fini(&lane->key);
+    worker->is_busy = false;
+    rt_arena_fini(&worker->key);
     if (err || backup_ledger_piece_open(ledger, piece, rt_slice_bytes(get->data),
-                                        &lane->upload->piece, &reader)) {
-        rt_buf_clear(&lane->pieces);
-        lane->taken = ledger->piece_count;
-        lane->next = lane->length = lane->pieces_length = 0;
+                                        &worker->upload->piece, &reader)) {
+        rt_buf_clear(&worker->pieces);
+        worker->taken = ledger->piece_count;
+        worker->next = worker->length = worker->pieces_length = 0;
     } else {
-        piece_store(lane, *piece, rt_slice_bytes(get->data));
+        piece_store(worker, *piece, rt_slice_bytes(get->data));
     }
-    rate_charge(lane->upload, get->data.size);
+    rate_charge(worker->upload, get->data.size);
     rt_slice_drop(&get->data);
-    pump(lane->upload);
+    pump(worker->upload);
 }
 
-static void piece_take(struct backup_lane *lane) {
-    struct backup_upload *self = lane->upload;
+static void piece_take(struct backup_worker *worker) {
+    struct backup_upload *self = worker->upload;
     const struct backup_plan *plan = self->plan;
-    const struct backup_piece *piece = &lane->job->ledger->pieces[lane->taken];
+    const struct backup_piece *piece = &worker->job->ledger->pieces[worker->taken];
     if (!plan->is_sparse[backup_listing_find(plan->packs, piece->pack)]) {
-        lane->taken++;
-        return rt_buf_append(&lane->pieces, RT_BYTES(piece, sizeof(*piece)));
+        worker->taken++;
+        return rt_buf_append(&worker->pieces, RT_BYTES(piece, sizeof(*piece)));
     }
-    lane->is_busy = true;
-    lane->get =
+    worker->is_busy = true;
+    worker->get =
         (struct object_get){.key = backup_object_key(self->place, BACKUP_PACKS, plan->instance,
-                                                     piece->pack, &lane->key),
+                                                     piece->pack, &worker->key),
                             .offset = piece->offset,
                             .size = piece->size,
                             .done = on_piece};
-    object_get(self->place->store, &lane->get);
+    object_get(self->place->store, &worker->get);
 }
 
 // NEW ENTRIES
 
-static void writer_end(struct backup_lane *lane) {
-    const struct backup_piece piece = {.entries = lane->writer.entries,
-                                       .first_entry = lane->next - lane->writer.entries};
-    const struct backup_key key = backup_ledger_key(lane->job->ledger);
-    struct backup_upload *self = lane->upload;
+static void writer_end(struct backup_worker *worker) {
+    const struct backup_piece piece = {.entries = worker->writer.entries,
+                                       .first_entry = worker->next - worker->writer.entries};
+    const struct backup_key key = backup_ledger_key(worker->job->ledger);
+    struct backup_upload *self = worker->upload;
     uint8_t nonce[RT_SEAL_NONCE_SIZE];
     rt_machine_entropy(rt_loop_machine(self->context->loop), nonce, sizeof(nonce));
-    backup_piece_end(&lane->writer);
-    backup_piece_seal(rt_buf_bytes(&lane->writer.bytes), &key, nonce, &self->piece);
-    piece_store(lane, piece, rt_buf_bytes(&self->piece));
-    lane->writer.entries = 0;
-    lane->pieces_length = lane->length;
+    backup_piece_end(&worker->writer);
+    backup_piece_seal(rt_buf_bytes(&worker->writer.bytes), &key, nonce, &self->piece);
+    piece_store(worker, piece, rt_buf_bytes(&self->piece));
+    worker->writer.entries = 0;
+    worker->pieces_length = worker->length;
 }
 
-static void job_end(struct backup_lane *lane, bool is_cut_short) {
-    struct backup_ledger *ledger = lane->job->ledger;
-    if (lane->writer.entries) writer_end(lane);
-    lane_describe(lane, ledger, &lane->upload->plan->arena);
-    ledger->is_cut_short = is_cut_short || lane->job->is_stray;
-    backup_reader_close(&lane->reader);
-    lane->is_open = false;
-    lane->failures = 0;
-    lane->job = NULL;
+static void job_end(struct backup_worker *worker, bool is_cut_short) {
+    struct backup_ledger *ledger = worker->job->ledger;
+    if (worker->writer.entries) writer_end(worker);
+    worker_describe(worker, ledger, &worker->upload->plan->arena);
+    ledger->is_cut_short = is_cut_short || worker->job->is_stray;
+    backup_reader_close(&worker->reader);
+    worker->is_open = false;
+    worker->failures = 0;
+    worker->job = NULL;
 }
 
-static void job_cut_short(struct backup_lane *lane, rt_err err) {
-    struct backup_upload *self = lane->upload;
+static void job_cut_short(struct backup_worker *worker, rt_err err) {
+    struct backup_upload *self = worker->upload;
     if (!self->gap.text[0])
-        rt_why_write(&self->gap, "ledger %" PRId64 " cannot be read from %s: %s", lane->job->end.id,
-                     lane->reader.is_tiered ? "object storage" : "the bookies", rt_err_text(err));
-    self->is_impatient |= lane->has_doubt;
-    job_end(lane, true);
+        rt_why_write(&self->gap, "ledger %" PRId64 " cannot be read from %s: %s",
+                     worker->job->end.id,
+                     worker->reader.is_tiered ? "object storage" : "the bookies", rt_err_text(err));
+    self->is_impatient |= worker->has_doubt;
+    job_end(worker, true);
 }
 
-// A bookie that restarts is worth some patience, but one that is gone may have many ledgers.
+// A bookie that restarts is worth a short wait, but one that is gone may have many ledgers.
 // An offload store has repeated its request. It gets more time only if it has worked in this run.
-static void read_failed(struct backup_lane *lane, rt_err err) {
+static void read_failed(struct backup_worker *worker, rt_err err) {
     const struct rt_backoff pauses = {500, 8000};
-    struct backup_upload *self = lane->upload;
-    lane->has_doubt |= err != RT_ENOTFOUND && err != RT_ECORRUPT;
-    lane->is_busy = backup_reader_fall_back(&lane->reader);
-    if (lane->is_busy) return;
-    const bool is_of_store = !lane->job->metadata.size && !lane->is_open && err == RT_EUNREACHABLE;
-    if (is_of_store && !self->has_read_tiered) lane->has_doubt = false;
-    if (!lane->has_doubt || self->is_impatient || ++lane->failures == READ_FAILURES_MAX) {
-        if (is_of_store) self->unavailable = &lane->job->offloaded->offload.driver;
-        job_cut_short(lane, err);
+    struct backup_upload *self = worker->upload;
+    worker->has_doubt |= err != RT_ENOTFOUND && err != RT_ECORRUPT;
+    worker->is_busy = backup_reader_fall_back(&worker->reader);
+    if (worker->is_busy) return;
+    const bool is_of_store =
+        !worker->job->metadata.size && !worker->is_open && err == RT_EUNREACHABLE;
+    if (is_of_store && !self->has_read_tiered) worker->has_doubt = false;
+    if (!worker->has_doubt || self->is_impatient || ++worker->failures == READ_FAILURES_MAX) {
+        if (is_of_store) self->unavailable = &worker->job->offloaded->offload.driver;
+        job_cut_short(worker, err);
         return pump(self);
     }
-    backup_reader_close(&lane->reader);
-    lane->is_open = false;
-    lane->due_ns =
-        now_ns(self) + rt_backoff_ns(pauses, lane->failures, rt_loop_random(self->context->loop));
+    backup_reader_close(&worker->reader);
+    worker->is_open = false;
+    worker->due_ns =
+        now_ns(self) + rt_backoff_ns(pauses, worker->failures, rt_loop_random(self->context->loop));
     pump(self);
 }
 
 static void on_read(struct ledger_read *read, rt_err err) {
-    struct backup_lane *lane = rt_container_of(read, struct backup_lane, read);
-    struct backup_upload *self = lane->upload;
-    int64_t length = lane->length;
-    if (!err && (!read->count || read->entries[0].entry != lane->next)) err = RT_ECORRUPT;
+    struct backup_worker *worker = rt_container_of(read, struct backup_worker, read);
+    struct backup_upload *self = worker->upload;
+    int64_t length = worker->length;
+    if (!err && (!read->count || read->entries[0].entry != worker->next)) err = RT_ECORRUPT;
     for (unsigned i = 0; !err && i < read->count; i++) {
         struct rt_bytes payload = rt_slice_bytes(read->entries[i].payload);
-        if (!lane->writer.entries)
-            backup_piece_begin(&lane->writer, lane->job->end.id, lane->next, lane->length);
-        lane->next++;
-        lane->length += (int64_t)payload.size;
-        if (backup_piece_add(&lane->writer, payload)) writer_end(lane);
+        if (!worker->writer.entries)
+            backup_piece_begin(&worker->writer, worker->job->end.id, worker->next, worker->length);
+        worker->next++;
+        worker->length += (int64_t)payload.size;
+        if (backup_piece_add(&worker->writer, payload)) writer_end(worker);
     }
     ledger_read_fini(read);
-    if (err) return read_failed(lane, err);
-    self->read_bytes += (uint64_t)(lane->length - length);
-    rate_charge(self, (size_t)(lane->length - length));
-    lane->failures = 0;
-    lane->is_busy = false;
+    if (err) return read_failed(worker, err);
+    self->read_bytes += (uint64_t)(worker->length - length);
+    rate_charge(self, (size_t)(worker->length - length));
+    worker->failures = 0;
+    worker->is_busy = false;
     pump(self);
 }
 
-static void entries_read(struct backup_lane *lane) {
-    struct managed_source *source = lane->reader.source;
-    int64_t left = lane->job->end.last_entry + 1 - lane->next;
-    lane->is_busy = true;
-    lane->read =
-        (struct ledger_read){.first = lane->next,
+static void entries_read(struct backup_worker *worker) {
+    struct managed_source *source = worker->reader.source;
+    int64_t left = worker->job->end.last_entry + 1 - worker->next;
+    worker->is_busy = true;
+    worker->read =
+        (struct ledger_read){.first = worker->next,
                              .count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES,
                              .size_max = BACKUP_PIECE_BYTES,
                              .takes_unconfirmed = true};  // the writer has confirmed them
-    source->kind->read(source, &lane->read, on_read);
+    source->kind->read(source, &worker->read, on_read);
 }
 
 static void on_opened(struct backup_reader *reader, rt_err err) {
-    struct backup_lane *lane = rt_container_of(reader, struct backup_lane, reader);
-    if (err) return read_failed(lane, err);
-    lane->upload->has_read_tiered |= reader->is_tiered;
-    lane->is_open = true;
-    lane->is_busy = false;
-    pump(lane->upload);
+    struct backup_worker *worker = rt_container_of(reader, struct backup_worker, reader);
+    if (err) return read_failed(worker, err);
+    worker->upload->has_read_tiered |= reader->is_tiered;
+    worker->is_open = true;
+    worker->is_busy = false;
+    pump(worker->upload);
 }
 
-// LANES
+// WORKERS
 
-static void job_begin(struct backup_lane *lane) {
-    struct backup_upload *self = lane->upload;
-    lane->job = (struct backup_job *)(void *)self->plan->jobs.data + self->next_job++;
-    lane->taken = 0;
-    lane->next = backup_ledger_entries(lane->job->ledger);
-    lane->length = lane->pieces_length = lane->job->ledger->length;
-    rt_buf_clear(&lane->pieces);
+static void job_begin(struct backup_worker *worker) {
+    struct backup_upload *self = worker->upload;
+    worker->job = (struct backup_job *)(void *)self->plan->jobs.data + self->next_job++;
+    worker->taken = 0;
+    worker->next = backup_ledger_entries(worker->job->ledger);
+    worker->length = worker->pieces_length = worker->job->ledger->length;
+    rt_buf_clear(&worker->pieces);
 }
 
 static bool has_jobs(const struct backup_upload *self) {
     return self->next_job < self->plan->jobs.size / sizeof(struct backup_job);
 }
 
-static bool needs_unavailable_store(const struct backup_lane *lane) {
-    const struct proto_ml_offload_driver *store = lane->upload->unavailable;
-    return store && !lane->job->metadata.size &&
-           broker_place_is_same(store, &lane->job->offloaded->offload.driver);
+static bool needs_unavailable_store(const struct backup_worker *worker) {
+    const struct proto_ml_offload_driver *store = worker->upload->unavailable;
+    return store && !worker->job->metadata.size &&
+           broker_place_is_same(store, &worker->job->offloaded->offload.driver);
 }
 
-static void lane_step(struct backup_lane *lane) {
-    if (!lane->job) return job_begin(lane);
-    if (lane->taken < lane->job->ledger->piece_count) return piece_take(lane);
-    bool lacks_entries = lane->next <= lane->job->end.last_entry;
-    if (!lane->is_open && (lacks_entries || lane->job->lacks_end)) {
-        if (needs_unavailable_store(lane)) return job_end(lane, true);
-        lane->is_busy = true;
-        lane->has_doubt = false;
-        return backup_reader_open(&lane->reader, lane->job);
+static void worker_step(struct backup_worker *worker) {
+    if (!worker->job) return job_begin(worker);
+    if (worker->taken < worker->job->ledger->piece_count) return piece_take(worker);
+    bool lacks_entries = worker->next <= worker->job->end.last_entry;
+    if (!worker->is_open && (lacks_entries || worker->job->lacks_end)) {
+        if (needs_unavailable_store(worker)) return job_end(worker, true);
+        worker->is_busy = true;
+        worker->has_doubt = false;
+        return backup_reader_open(&worker->reader, worker->job);
     }
-    if (lacks_entries) return entries_read(lane);
-    job_end(lane, false);
+    if (lacks_entries) return entries_read(worker);
+    job_end(worker, false);
 }
 
 // Returns false while the pack is full and cannot be sent.
@@ -313,23 +317,23 @@ static bool has_room(struct backup_upload *self) {
     return self->pack.size < self->pack_bytes;
 }
 
-// Returns when the lane may go on. UINT64_MAX: it waits for something else than time.
-static uint64_t lane_run(struct backup_lane *lane) {
-    struct backup_upload *self = lane->upload;
-    while (!self->err && has_room(self) && !lane->is_busy && (lane->job || has_jobs(self))) {
-        uint64_t due_ns = lane->due_ns > self->due_ns ? lane->due_ns : self->due_ns;
+// Returns when the worker may go on. UINT64_MAX: it waits for something else than time.
+static uint64_t worker_run(struct backup_worker *worker) {
+    struct backup_upload *self = worker->upload;
+    while (!self->err && has_room(self) && !worker->is_busy && (worker->job || has_jobs(self))) {
+        uint64_t due_ns = worker->due_ns > self->due_ns ? worker->due_ns : self->due_ns;
         if (due_ns > now_ns(self)) return due_ns;
-        lane_step(lane);
+        worker_step(worker);
     }
     return UINT64_MAX;
 }
 
 static void finish(struct backup_upload *self) {
     rt_timer_cancel(&self->timer);
-    for (unsigned i = 0; i < BACKUP_LANES; i++) {
-        backup_reader_close(&self->lanes[i].reader);
-        rt_buf_fini(&self->lanes[i].pieces);
-        rt_buf_fini(&self->lanes[i].writer.bytes);
+    for (unsigned i = 0; i < BACKUP_WORKERS; i++) {
+        backup_reader_close(&self->workers[i].reader);
+        rt_buf_fini(&self->workers[i].pieces);
+        rt_buf_fini(&self->workers[i].writer.bytes);
     }
     rt_buf_fini(&self->pack);
     rt_buf_fini(&self->piece);
@@ -339,12 +343,12 @@ static void finish(struct backup_upload *self) {
 static void pump(struct backup_upload *self) {
     uint64_t due_ns = UINT64_MAX;
     bool is_busy = false, has_job = false;
-    for (unsigned i = 0; i < BACKUP_LANES; i++) {
-        struct backup_lane *lane = &self->lanes[i];
-        uint64_t own_ns = lane_run(lane);
+    for (unsigned i = 0; i < BACKUP_WORKERS; i++) {
+        struct backup_worker *worker = &self->workers[i];
+        uint64_t own_ns = worker_run(worker);
         if (own_ns < due_ns) due_ns = own_ns;
-        is_busy |= lane->is_busy;
-        has_job |= lane->job != NULL;
+        is_busy |= worker->is_busy;
+        has_job |= worker->job != NULL;
     }
     if (due_ns != UINT64_MAX) rt_timer_at(&self->timer, due_ns);
     if (is_busy || (!self->err && (has_job || has_jobs(self)))) return;
@@ -361,9 +365,9 @@ void backup_upload_start(struct backup_upload *self) {
     self->pack_bytes = least > BACKUP_PACK_BYTES ? (size_t)least : BACKUP_PACK_BYTES;
     self->checkpoint_ns = now_ns(self);
     self->checkpoint.size = self->plan->ledger_count * sizeof(uint64_t);  // their identities alone
-    for (unsigned i = 0; i < BACKUP_LANES; i++) {
-        self->lanes[i].upload = self;
-        self->lanes[i].reader = (struct backup_reader){
+    for (unsigned i = 0; i < BACKUP_WORKERS; i++) {
+        self->workers[i].upload = self;
+        self->workers[i].reader = (struct backup_reader){
             .context = self->context, .policies = self->policies, .opened = on_opened};
     }
     rt_timer_init(&self->timer, self->context->loop, timer_fire, "backup.upload");

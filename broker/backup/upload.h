@@ -10,10 +10,10 @@
 #include "broker/backup/reader.h"
 
 // A pack ends with the pieces that reach this size. It is larger in a backup of many terabytes.
-enum { BACKUP_LANES = 8, BACKUP_PACK_BYTES = 8 << 20 };
+enum { BACKUP_WORKERS = 8, BACKUP_PACK_BYTES = 8 << 20 };
 
 // Works on one ledger after the other.
-struct backup_lane {
+struct backup_worker {
     struct backup_upload *upload;
     struct backup_job *job;  // NULL: none
     size_t taken;            // of the pieces that the job's ledger had
@@ -46,7 +46,7 @@ struct backup_upload {
     struct rt_why why;
     struct rt_why gap;  // why the first ledger was cut short; "": none was
 
-    struct backup_lane lanes[BACKUP_LANES];  // private from here
+    struct backup_worker workers[BACKUP_WORKERS];  // private from here
     size_t next_job;
     struct rt_buf pack;  // being filled
     struct rt_buf piece;  // while it is sealed or checked

@@ -121,13 +121,13 @@ static void tiering_read(broker_log_property_fn *property, const void *source,
 // The default retention counts from arrival, so that old timestamps alone never delete a record.
 static void timestamp_retention_read(broker_log_property_fn *property, const void *source,
                                      struct broker_log_configs *configs) {
-    struct rt_bytes wish = property(source, BROKER_LOG_CONFIG_PREFIX "retention.by.timestamps");
+    struct rt_bytes request = property(source, BROKER_LOG_CONFIG_PREFIX "retention.by.timestamps");
     configs->may_retain_by_timestamps =
-        wish.data ? is_true(wish)
-                  : rt_bytes_starts_with(property(source, BROKER_LOG_NONCE),
-                                         RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_TIMESTAMPS));
+        request.data ? is_true(request)
+                     : rt_bytes_starts_with(property(source, BROKER_LOG_NONCE),
+                                            RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_TIMESTAMPS));
     configs->retains_by_timestamps = configs->may_retain_by_timestamps &&
-                                     (wish.data || configs->retention_ms != BROKER_LOG_UNSET);
+                                     (request.data || configs->retention_ms != BROKER_LOG_UNSET);
 }
 
 bool broker_log_is_of_rocketmq(broker_log_property_fn *property, const void *source) {

@@ -214,7 +214,7 @@ struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
                                           const struct proto_kafka_batch *batch,
                                           const struct broker_batch_envelope *envelope,
                                           struct rt_slab_pool *pool) {
-    const struct broker_pulsar_wishes wishes = {
+    const struct broker_pulsar_options options = {
         .partition = envelope->partition, .is_exact = true, .keeps_compressed = true};
     struct rt_buf head = {0};
     struct rt_writer fields = rt_writer_into(&scratch->metadata), w = rt_writer_into(&head);
@@ -222,7 +222,7 @@ struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
     rt_buf_clear(&scratch->metadata);
     metadata_write(batch, envelope, &fields);
     form_write_mark(&fields, batch);
-    rt_err err = form_pulsar_batch_make(scratch, batch, &wishes, &payload);
+    rt_err err = form_pulsar_batch_make(scratch, batch, &options, &payload);
     assert(!err);  // the batch was checked
     proto_pulsar_entry_head_encode(rt_buf_bytes(&scratch->metadata), payload, &w);
     return entry_join(&head, payload, envelope->headroom, pool);

@@ -121,7 +121,7 @@ static void placeholders_write(int32_t count, struct rt_buf *out) {
 // Returns the number of messages that are no placeholders. A bad record fails the reader.
 static int32_t messages_write(struct broker_form_scratch *scratch,
                               const struct proto_kafka_batch *batch,
-                              const struct broker_pulsar_wishes *wishes,
+                              const struct broker_pulsar_options *options,
                               struct rt_reader *records) {
     struct proto_kafka_record record;
     int32_t next = 0, shown = 0;
@@ -133,7 +133,7 @@ static int32_t messages_write(struct broker_form_scratch *scratch,
         } else {
             placeholders_write(record.offset_delta - next, &scratch->built);
             message_write(scratch, &record, proto_kafka_batch_timestamp(batch, &record),
-                          wishes->is_exact);
+                          options->is_exact);
             next = record.offset_delta + 1;
             shown++;
         }
@@ -154,11 +154,11 @@ static void remaining_list(struct rt_bytes plain, struct rt_writer *fields) {
 
 // All of Pulsar's clients have LZ4 and zstd.
 static enum rt_codec codec_choose(const struct proto_kafka_batch *batch,
-                                  const struct broker_pulsar_wishes *wishes, size_t size) {
+                                  const struct broker_pulsar_options *options, size_t size) {
     unsigned sent = batch->attributes & PROTO_KAFKA_BATCH_COMPRESSION;
-    if (size > (wishes->size_max ? wishes->size_max : PROTO_PULSAR_MESSAGE_SIZE_MAX))
+    if (size > (options->size_max ? options->size_max : PROTO_PULSAR_MESSAGE_SIZE_MAX))
         return RT_CODEC_ZSTD;
-    if (!wishes->keeps_compressed || sent == PROTO_KAFKA_UNCOMPRESSED) return RT_CODEC_NONE;
+    if (!options->keeps_compressed || sent == PROTO_KAFKA_UNCOMPRESSED) return RT_CODEC_NONE;
     return sent == PROTO_KAFKA_GZIP || sent == PROTO_KAFKA_ZSTD ? RT_CODEC_ZSTD : RT_CODEC_LZ4;
 }
 
@@ -172,18 +172,19 @@ static bool payload_compress(enum rt_codec codec, struct rt_bytes plain, struct 
 
 rt_err form_pulsar_batch_make(struct broker_form_scratch *scratch,
                               const struct proto_kafka_batch *batch,
-                              const struct broker_pulsar_wishes *wishes, struct rt_bytes *payload) {
+                              const struct broker_pulsar_options *options,
+                              struct rt_bytes *payload) {
     struct rt_writer fields = rt_writer_into(&scratch->metadata);
     struct rt_reader records;
     if (form_batch_expand(scratch, batch, BROKER_FORM_PLAIN_MAX, &records)) return RT_ECORRUPT;
-    int32_t shown = messages_write(scratch, batch, wishes, &records);
+    int32_t shown = messages_write(scratch, batch, options, &records);
     if (rt_reader_failed(&records)) return RT_ECORRUPT;
     *payload = rt_buf_bytes(&scratch->built);
     if (shown <= batch->last_offset_delta && batch->last_offset_delta < LISTED_COUNT_MAX)
         remaining_list(*payload, &fields);
-    form_write_bytes(&fields, PROTO_METADATA_ORDERING_KEY, wishes->partition);
+    form_write_bytes(&fields, PROTO_METADATA_ORDERING_KEY, options->partition);
     form_write_number(&fields, PROTO_METADATA_UNCOMPRESSED_SIZE, payload->size);
-    enum rt_codec codec = codec_choose(batch, wishes, scratch->metadata.size + payload->size);
+    enum rt_codec codec = codec_choose(batch, options, scratch->metadata.size + payload->size);
     if (codec && payload_compress(codec, *payload, &scratch->packed)) {
         *payload = rt_buf_bytes(&scratch->packed);
         form_write_number(&fields, PROTO_METADATA_COMPRESSION, codec);

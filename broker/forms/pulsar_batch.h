@@ -8,6 +8,7 @@
 // scratch->metadata. RT_ECORRUPT: the records cannot be read.
 rt_err form_pulsar_batch_make(struct broker_form_scratch *scratch,
                               const struct proto_kafka_batch *batch,
-                              const struct broker_pulsar_wishes *wishes, struct rt_bytes *payload);
+                              const struct broker_pulsar_options *options,
+                              struct rt_bytes *payload);
 
 #endif

@@ -16,19 +16,19 @@ static void metadata_copy_without_form(struct rt_bytes metadata, struct rt_buf *
 
 rt_err broker_form_to_pulsar(struct broker_form_scratch *scratch,
                              const struct proto_pulsar_entry *entry,
-                             const struct broker_pulsar_wishes *wishes, struct rt_buf *out) {
+                             const struct broker_pulsar_options *options, struct rt_buf *out) {
     struct form_metadata metadata = form_metadata_read(entry);
     struct rt_writer w = rt_writer_into(out);
     struct proto_kafka_batch batch;
     struct rt_bytes payload;
-    if (wishes->adds_mark) metadata.is_replicated = false;  // the mark keeps the producer
+    if (options->adds_mark) metadata.is_replicated = false;  // the mark keeps the producer
     // The new checksum must not vouch for damaged records.
     if (!form_batch_of(entry, &metadata, &batch) || !proto_kafka_batch_is_intact(&batch))
         return RT_ECORRUPT;
     metadata_copy_without_form(entry->metadata, &scratch->metadata);
     struct rt_writer fields = rt_writer_into(&scratch->metadata);
-    if (wishes->adds_mark) form_write_mark(&fields, &batch);
-    rt_err err = form_pulsar_batch_make(scratch, &batch, wishes, &payload);
+    if (options->adds_mark) form_write_mark(&fields, &batch);
+    rt_err err = form_pulsar_batch_make(scratch, &batch, options, &payload);
     if (err) return err;
     form_write_prefix(&w, entry);
     proto_pulsar_entry_head_encode(rt_buf_bytes(&scratch->metadata), payload, &w);

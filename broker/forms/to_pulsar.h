@@ -9,7 +9,7 @@
     "a converted Kafka batch is too large for Pulsar's clients; raise maxMessageSize"
 #define BROKER_FORM_DAMAGED_TEXT "a Kafka batch is damaged and was not converted"
 
-struct broker_pulsar_wishes {
+struct broker_pulsar_options {
     size_t size_max;  // a larger entry is compressed; 0: PROTO_PULSAR_MESSAGE_SIZE_MAX
     // Becomes the ordering key of the entry, which its messages do not inherit. A batch mixes keys,
     // so Key_Shared keeps their order only if one consumer gets all batches of a partition.
@@ -23,6 +23,6 @@ struct broker_pulsar_wishes {
 // is message i of the batch. RT_ECORRUPT: the records cannot be read, and nothing is appended.
 rt_err broker_form_to_pulsar(struct broker_form_scratch *scratch,
                              const struct proto_pulsar_entry *entry,
-                             const struct broker_pulsar_wishes *wishes, struct rt_buf *out);
+                             const struct broker_pulsar_options *options, struct rt_buf *out);
 
 #endif

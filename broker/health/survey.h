@@ -13,7 +13,7 @@
 #include "runtime/arena.h"
 
 // For one round. Brokers wait up to 4 s for other servers.
-enum { HEALTH_PATIENCE_MS = 5000 };
+enum { HEALTH_TIMEOUT_MS = 5000 };
 
 struct health_subject;
 
@@ -23,7 +23,7 @@ struct health_question {
     const char *path;      // of a GET request, with the query
     // Set by the caller.
     int status;      // 0: there was no answer
-    bool is_late;    // the patience has ended
+    bool is_late;    // the timeout has expired
     json_t *answer;  // of a status of 200; the survey releases it
 
     const struct health_subject *subject;  // private from here

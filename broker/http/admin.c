@@ -26,7 +26,7 @@
 
 enum { BODY_SIZE_MAX = 4 << 20 };
 // For so long after the port has opened, requests wait for the broker instead of getting 503.
-#define START_PATIENCE_NS (10 * RT_NS_PER_S)
+#define START_TIMEOUT_NS (10 * RT_NS_PER_S)
 
 static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_restored_ledgers,
@@ -133,14 +133,14 @@ struct early_request {
 
 static bool is_early(const struct broker_admin *admin) {
     return !admin->site && !admin->is_closing && !admin->hindrance &&
-           rt_loop_clock(admin->loop) - admin->opened_ns < START_PATIENCE_NS;
+           rt_loop_clock(admin->loop) - admin->opened_ns < START_TIMEOUT_NS;
 }
 
 static void early_request_hold(struct broker_admin *admin, struct rt_http_request *request) {
     struct early_request *early = rt_arena_zero(rt_http_arena(request), 1, sizeof(*early));
     early->request = request;
     rt_list_push_back(&admin->early, &early->link);
-    if (!rt_timer_is_armed(&admin->early_end)) rt_timer_after(&admin->early_end, START_PATIENCE_NS);
+    if (!rt_timer_is_armed(&admin->early_end)) rt_timer_after(&admin->early_end, START_TIMEOUT_NS);
 }
 
 static struct broker_admin *admin_of(const struct rt_http_request *request) {

@@ -93,7 +93,7 @@ void mqtt_brokers_open(struct mqtt_brokers *brokers, struct rt_loop *loop,
                        const struct mqtt_host_config *config) {
     struct client_options options = replication_own_client_options(&config->access);
     options.keep_alive_ms = KEEP_ALIVE_MS;
-    options.operation_timeout_ms = BROKER_REMOTE_PATIENCE_MS;
+    options.operation_timeout_ms = BROKER_REMOTE_TIMEOUT_MS;
     brokers->caller = (struct mqtt_caller){
         .loop = loop, .start = call_start, .abandon = call_abandon, .context = brokers};
     rt_list_init(&brokers->sent);

@@ -18,11 +18,11 @@ static void sibling_name(const struct broker_name *name, struct rt_bytes local,
 }
 
 // The broker writes to the target with its own rights, so this keeps clients out of system topics.
-static bool is_of_clients(const struct broker_name *companion, struct rt_bytes local) {
+static bool is_of_clients(const struct broker_name *staging, struct rt_bytes local) {
     struct rt_buf full = {0};
     struct broker_name target;
     if (!local.size) return false;
-    sibling_name(companion, local, &full);
+    sibling_name(staging, local, &full);
     bool may = !broker_name_parse(rt_buf_bytes(&full), &target) && target.partition < 0 &&
                !broker_name_is_system(&target);
     rt_buf_fini(&full);
@@ -75,7 +75,7 @@ static enum broker_half_role delays_role_of(const struct broker_name *name) {
     return is_unsent ? BROKER_HALF_UNSENT_DELAYS : BROKER_HALF_DELAYS;
 }
 
-void broker_delays_companion(const struct broker_name *target, uint64_t tag, struct rt_buf *full) {
+void broker_delays_staging(const struct broker_name *target, uint64_t tag, struct rt_buf *full) {
     sibling_name(target, RT_BYTES_LITERAL(BROKER_DELAYS_PREFIX), full);
     rt_buf_append(full, broker_name_base_local(target));
     if (target->partition < 0)
@@ -85,16 +85,16 @@ void broker_delays_companion(const struct broker_name *target, uint64_t tag, str
     rt_buf_print(full, ".%016" PRIx64, tag);
 }
 
-void broker_delays_target(const struct broker_name *companion, struct rt_buf *full) {
+void broker_delays_target(const struct broker_name *staging, struct rt_buf *full) {
     struct rt_bytes topic, partition;
-    const bool is_valid = delays_split(companion, companion->local, &topic, &partition);
+    const bool is_valid = delays_split(staging, staging->local, &topic, &partition);
     assert(is_valid);
-    sibling_name(companion, topic, full);
+    sibling_name(staging, topic, full);
     if (partition.size) rt_buf_append(full, RT_BYTES_LITERAL("-partition-"));
     rt_buf_append(full, partition);
 }
 
-// ALL COMPANIONS
+// ALL STAGING TOPICS
 
 enum broker_half_role broker_half_role_of(const struct broker_name *name, struct rt_bytes *target) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_HALF_PREFIX);
@@ -112,13 +112,13 @@ enum broker_half_role broker_half_role_of(const struct broker_name *name, struct
     if (rt_bytes_starts_with(rest, RT_BYTES_LITERAL("__")) || !is_of_clients(name, rest))
         return BROKER_HALF_INVALID;
     if (target) *target = rest;
-    return has_suffix ? BROKER_HALF_LETTERS : BROKER_HALF_COMPANION;
+    return has_suffix ? BROKER_HALF_LETTERS : BROKER_HALF_STAGING;
 }
 
 bool broker_half_target(const struct broker_name *name, struct rt_buf *full) {
     struct rt_bytes local = {0};
     enum broker_half_role role = broker_half_role_of(name, &local);
-    if (role != BROKER_HALF_COMPANION && role != BROKER_HALF_LETTERS) return false;
+    if (role != BROKER_HALF_STAGING && role != BROKER_HALF_LETTERS) return false;
     sibling_name(name, local, full);
     return true;
 }

@@ -1,13 +1,13 @@
 // Names of the topics that hold messages for another topic: half messages
 // (broker/parts/queues/halves) and delayed ones (broker/parts/queues/scheduled). Pure.
 //
-// The COMPANION `__half.GROUP.TOPIC` holds the half messages of a group of producers for its
+// The STAGING TOPIC `__half.GROUP.TOPIC` holds the half messages of a group of producers for its
 // TARGET, the topic TOPIC of the same namespace. GROUP has no dot. `__half.GROUP.TOPIC-DLQ` is an
-// ordinary topic with the companion's dead letters.
+// ordinary topic with the staging topic's dead letters.
 //
-// The companion `__delay.TOPIC.PARTITION.TAG` holds delayed messages for one partition of TOPIC.
-// PARTITION is `all` if the topic has none. TAG has 16 hexadecimal digits, and is another one for a
-// topic that is created again.
+// The staging topic `__delay.TOPIC.PARTITION.TAG` holds delayed messages for one partition of
+// TOPIC. PARTITION is `all` if the topic has none. TAG has 16 hexadecimal digits, and is another
+// one for a topic that is created again.
 #ifndef GEMINGA_BROKER_NAMES_STAGING_TOPICS_H
 #define GEMINGA_BROKER_NAMES_STAGING_TOPICS_H
 
@@ -15,13 +15,13 @@
 
 #define BROKER_HALF_PREFIX "__half."
 #define BROKER_HALF_LETTERS_SUFFIX "-DLQ"
-// Has an empty record for each companion, named by its encoded full name. That of a deleted
-// companion stays for some seconds.
+// Has an empty record for each staging topic, named by its encoded full name. That of a deleted
+// staging topic stays for some seconds.
 #define BROKER_HALF_LIST_PATH "/admin/half-topics"
 // Has an ephemeral record, named likewise, for each topic without partitions that is being deleted
-// if it is empty. Meanwhile no companion with delayed messages is bound to that topic.
+// if it is empty. Meanwhile no staging topic with delayed messages is bound to that topic.
 #define BROKER_EMPTY_DELETIONS_PATH "/admin/empty-deletions"
-#define BROKER_HALF_CHECKS "check"  // the only subscription of a companion
+#define BROKER_HALF_CHECKS "check"  // the only subscription of a staging topic
 #define BROKER_DELAYS_PREFIX "__delay."
 #define BROKER_DELAYS_CURSOR "geminga.delays"  // the subscription that keeps waiting messages
 #define BROKER_HALF_NAME_RULE                                                    \
@@ -31,32 +31,33 @@
 
 enum broker_half_role {
     BROKER_HALF_NONE,  // any other topic
-    BROKER_HALF_COMPANION,
+    BROKER_HALF_STAGING,
     BROKER_HALF_LETTERS,
-    BROKER_HALF_DELAYS,         // a companion with delayed messages
+    BROKER_HALF_DELAYS,         // a staging topic with delayed messages
     BROKER_HALF_UNSENT_DELAYS,  // its TOPIC-unsent, which is an ordinary topic but for its rights
     // It has no group or no target, is not persistent or a partition, or its target is a topic that
     // only brokers may write to.
     BROKER_HALF_INVALID
 };
 
-// `target` may be NULL. For a companion and its dead letters it gets the local name of the target.
+// `target` may be NULL. For a staging topic and its dead letters it gets the local name of the
+// target.
 enum broker_half_role broker_half_role_of(const struct broker_name *name, struct rt_bytes *target);
 
-static inline bool broker_name_is_companion(const struct broker_name *name) {
-    return broker_half_role_of(name, NULL) == BROKER_HALF_COMPANION;
+static inline bool broker_name_is_staging(const struct broker_name *name) {
+    return broker_half_role_of(name, NULL) == BROKER_HALF_STAGING;
 }
 
-// Appends the full name of the target of a companion or of its dead letters. Returns false for all
-// other topics.
+// Appends the full name of the target of a staging topic or of its dead letters. Returns false for
+// all other topics.
 bool broker_half_target(const struct broker_name *name, struct rt_buf *full);
 
 static inline bool broker_name_holds_delays(const struct broker_name *name) {
     return broker_half_role_of(name, NULL) == BROKER_HALF_DELAYS;
 }
-// Appends the full name of the companion of a partition, or of a topic without partitions.
-void broker_delays_companion(const struct broker_name *target, uint64_t tag, struct rt_buf *full);
+// Appends the full name of the staging topic of a partition, or of a topic without partitions.
+void broker_delays_staging(const struct broker_name *target, uint64_t tag, struct rt_buf *full);
 // The reverse, for a name that holds delays.
-void broker_delays_target(const struct broker_name *companion, struct rt_buf *full);
+void broker_delays_target(const struct broker_name *staging, struct rt_buf *full);
 
 #endif

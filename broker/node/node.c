@@ -7,7 +7,7 @@
 #include "broker/coordinators/transactions/coordinators.h"
 #include "broker/node/node_internal.h"
 #include "broker/node/start_checks.h"
-#include "broker/parts/queues/shared/companions.h"
+#include "broker/parts/queues/shared/staging_topics.h"
 #include "broker/parts/recovery/recovery.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/parts/replication/shadows.h"
@@ -84,7 +84,7 @@ static void shard_serve(struct rt_task *task) {
                    node->host);
     broker_shard_collect(shard, service.index);
     broker_shadow_access_start(&shard->topics, node->auth);
-    queue_companions_watch(&shard->topics, service.index, service.count);
+    queue_staging_topics_watch(&shard->topics, service.index, service.count);
     shard->topics.policies = broker_policy_events_of(node->policy_events);
     broker_service_open(&shard->service, part->loop, &service);
     shard->service.management = &part->node->management;

@@ -12,14 +12,14 @@ struct proxy_address_count {
 };
 
 struct proxy_admission {
-    struct proxy_tour tour;
+    struct proxy_broadcast broadcast;
     struct proxy_client *client;
     struct rt_ip ip;
     bool is_counted;
 };
 
-static struct proxy_admission *admission_of(struct proxy_tour *tour) {
-    return rt_container_of(tour, struct proxy_admission, tour);
+static struct proxy_admission *admission_of(struct proxy_broadcast *broadcast) {
+    return rt_container_of(broadcast, struct proxy_admission, broadcast);
 }
 
 static struct proxy_address_count *count_find(struct proxy_shard *shard, const struct rt_ip *ip) {
@@ -28,8 +28,8 @@ static struct proxy_address_count *count_find(struct proxy_shard *shard, const s
     return found;
 }
 
-static void count_raise(struct proxy_tour *tour, struct proxy_shard *shard) {
-    struct proxy_admission *admission = admission_of(tour);
+static void count_raise(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+    struct proxy_admission *admission = admission_of(broadcast);
     struct proxy_address_count *address = count_find(shard, &admission->ip);
     if (!address) {
         address = RT_NEW(struct proxy_address_count);
@@ -40,16 +40,16 @@ static void count_raise(struct proxy_tour *tour, struct proxy_shard *shard) {
     address->count += admission->is_counted;
 }
 
-static void count_lower(struct proxy_tour *tour, struct proxy_shard *shard) {
-    struct proxy_address_count *address = count_find(shard, &admission_of(tour)->ip);
+static void count_lower(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+    struct proxy_address_count *address = count_find(shard, &admission_of(broadcast)->ip);
     assert(address && address->count > 0);
     if (--address->count) return;
     HASH_DEL(shard->addresses, address);
     rt_free(address);
 }
 
-static void on_counted(struct proxy_tour *tour) {
-    struct proxy_admission *admission = admission_of(tour);
+static void on_counted(struct proxy_broadcast *broadcast) {
+    struct proxy_admission *admission = admission_of(broadcast);
     struct proxy_client *client = admission->client;
     if (admission->is_counted) {
         proxy_client_pause(client, PROXY_PAUSE_ADMISSION, false);
@@ -62,8 +62,8 @@ static void on_counted(struct proxy_tour *tour) {
     proxy_client_drop(client);
 }
 
-static void on_uncounted(struct proxy_tour *tour) {
-    rt_free(admission_of(tour));
+static void on_uncounted(struct proxy_broadcast *broadcast) {
+    rt_free(admission_of(broadcast));
 }
 
 struct proxy_admission *proxy_admission_begin(struct proxy_client *client) {
@@ -72,16 +72,18 @@ struct proxy_admission *proxy_admission_begin(struct proxy_client *client) {
     // Peers without an IP address, which only the simulator has, count as one.
     (void)rt_endpoint_parse(rt_bytes_of(rt_conn_peer(&client->conn)), &peer);
     struct proxy_admission *admission = RT_NEW(struct proxy_admission);
-    *admission = (struct proxy_admission){
-        .tour = {.visit = count_raise, .returned = on_counted}, .client = client, .ip = peer.ip};
+    *admission =
+        (struct proxy_admission){.broadcast = {.visit = count_raise, .returned = on_counted},
+                                 .client = client,
+                                 .ip = peer.ip};
     proxy_client_hold(client);
     proxy_client_pause(client, PROXY_PAUSE_ADMISSION, true);
-    proxy_tour_start(&admission->tour, client->shard, 1);
+    proxy_broadcast_start(&admission->broadcast, client->shard, 1);
     return admission;
 }
 
 void proxy_admission_end(struct proxy_admission *admission, struct proxy_shard *shard) {
     if (!admission || !admission->is_counted) return rt_free(admission);
-    admission->tour = (struct proxy_tour){.visit = count_lower, .returned = on_uncounted};
-    proxy_tour_start(&admission->tour, shard, 1);
+    admission->broadcast = (struct proxy_broadcast){.visit = count_lower, .returned = on_uncounted};
+    proxy_broadcast_start(&admission->broadcast, shard, 1);
 }

@@ -3,15 +3,15 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/proxy/census.h"
+#include "broker/proxy/discovery.h"
 #include "runtime/hash.h"
 
 enum { ENTRIES_MAX = 10000 };
 // An address may belong to another machine some time after its broker has left.
 #define LIFE_NS (300 * RT_NS_PER_S)
 #define SHARING_NS (60 * RT_NS_PER_S)
-#define CENSUS_PAUSE_NS RT_NS_PER_S
-// A cluster that refuses the census is not asked again for so long.
+#define DISCOVERY_PAUSE_NS RT_NS_PER_S
+// A cluster that refuses the discovery is not asked again for so long.
 #define REFUSAL_NS (60 * RT_NS_PER_S)
 
 struct entry {
@@ -24,10 +24,10 @@ struct entry {
 struct proxy_directory {
     struct proxy_shard *shard;
     struct entry *entries;  // by address; the order is that of named_ns
-    struct proxy_census census;
-    struct rt_list waiting, counted;  // Queries for the next census, and for the present one.
+    struct proxy_discovery discovery;
+    struct rt_list waiting, counted;  // Queries for the next discovery, and for the present one.
     struct rt_timer timer;
-    uint64_t next_census_ns, refused_until_ns;
+    uint64_t next_discovery_ns, refused_until_ns;
     bool is_counting;
 };
 
@@ -80,17 +80,17 @@ bool proxy_directory_has(const struct proxy_shard *shard, const struct proxy_tar
 // OTHER LOOPS
 
 struct news {
-    struct proxy_tour tour;
+    struct proxy_broadcast broadcast;
     struct proxy_target broker;
 };
 
-static void news_visit(struct proxy_tour *tour, struct proxy_shard *shard) {
+static void news_visit(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
     if (shard->directory)
-        entry_renew(shard->directory, &rt_container_of(tour, struct news, tour)->broker);
+        entry_renew(shard->directory, &rt_container_of(broadcast, struct news, broadcast)->broker);
 }
 
-static void news_returned(struct proxy_tour *tour) {
-    rt_free(rt_container_of(tour, struct news, tour));
+static void news_returned(struct proxy_broadcast *broadcast) {
+    rt_free(rt_container_of(broadcast, struct news, broadcast));
 }
 
 void proxy_directory_learn(struct proxy_shard *shard, const struct proxy_target *broker) {
@@ -99,7 +99,7 @@ void proxy_directory_learn(struct proxy_shard *shard, const struct proxy_target 
     entry->share_ns = entry->named_ns + SHARING_NS;
     struct news *news = RT_NEW(struct news);
     *news = (struct news){{.visit = news_visit, .returned = news_returned}, *broker};
-    proxy_tour_start(&news->tour, shard, shard->site->shard_count);
+    proxy_broadcast_start(&news->broadcast, shard, shard->site->shard_count);
 }
 
 // QUERIES
@@ -130,31 +130,33 @@ static void all_answer(struct proxy_directory *directory, struct rt_list *querie
     }
 }
 
-static void on_found(struct proxy_census *census, const struct proxy_target *broker) {
-    struct proxy_directory *directory = rt_container_of(census, struct proxy_directory, census);
+static void on_found(struct proxy_discovery *discovery, const struct proxy_target *broker) {
+    struct proxy_directory *directory =
+        rt_container_of(discovery, struct proxy_directory, discovery);
     entry_renew(directory, broker);
     known_answer(directory, &directory->counted);
     known_answer(directory, &directory->waiting);
 }
 
-static void census_plan(struct proxy_directory *directory) {
+static void discovery_plan(struct proxy_directory *directory) {
     if (directory->is_counting || rt_list_is_empty(&directory->waiting)) return;
     bool is_refused = rt_loop_now(directory->shard->loop) < directory->refused_until_ns;
-    rt_timer_at(&directory->timer, is_refused ? 0 : directory->next_census_ns);
+    rt_timer_at(&directory->timer, is_refused ? 0 : directory->next_discovery_ns);
 }
 
-static void on_census_done(struct proxy_census *census, rt_err err) {
-    struct proxy_directory *directory = rt_container_of(census, struct proxy_directory, census);
+static void on_discovery_done(struct proxy_discovery *discovery, rt_err err) {
+    struct proxy_directory *directory =
+        rt_container_of(discovery, struct proxy_directory, discovery);
     uint64_t now_ns = rt_loop_now(directory->shard->loop);
     directory->is_counting = false;
-    directory->next_census_ns = now_ns + CENSUS_PAUSE_NS;
+    directory->next_discovery_ns = now_ns + DISCOVERY_PAUSE_NS;
     if (err == RT_EACCESS) directory->refused_until_ns = now_ns + REFUSAL_NS;
     all_answer(directory, &directory->counted, err ? PROXY_IS_UNKNOWN : PROXY_IS_NO_BROKER);
-    census_plan(directory);
+    discovery_plan(directory);
     proxy_shard_drop(directory->shard);
 }
 
-static void census_begin(struct rt_timer *timer) {
+static void discovery_begin(struct rt_timer *timer) {
     struct proxy_directory *directory = rt_container_of(timer, struct proxy_directory, timer);
     struct proxy_shard *shard = directory->shard;
     if (shard->is_stopping || rt_loop_now(shard->loop) < directory->refused_until_ns)
@@ -164,12 +166,12 @@ static void census_begin(struct rt_timer *timer) {
     rt_list_splice(&directory->counted, &directory->waiting);
     directory->is_counting = true;
     proxy_shard_hold(shard);
-    proxy_census_start(&directory->census, shard);
+    proxy_discovery_start(&directory->discovery, shard);
 }
 
 void proxy_directory_ask(struct proxy_shard *shard, struct proxy_query *query) {
     rt_list_push_back(&shard->directory->waiting, &query->link);
-    census_plan(shard->directory);
+    discovery_plan(shard->directory);
 }
 
 void proxy_query_cancel(struct proxy_query *query) {
@@ -181,16 +183,16 @@ void proxy_query_cancel(struct proxy_query *query) {
 void proxy_directory_open(struct proxy_shard *shard) {
     struct proxy_directory *directory = RT_NEW(struct proxy_directory);
     directory->shard = shard;
-    directory->census.found = on_found;
-    directory->census.done = on_census_done;
+    directory->discovery.found = on_found;
+    directory->discovery.done = on_discovery_done;
     rt_list_init(&directory->waiting);
     rt_list_init(&directory->counted);
-    rt_timer_init(&directory->timer, shard->loop, census_begin, "proxy.census");
+    rt_timer_init(&directory->timer, shard->loop, discovery_begin, "proxy.census");
     shard->directory = directory;
 }
 
 void proxy_directory_stop(struct proxy_shard *shard) {
-    if (shard->directory->is_counting) proxy_census_cancel(&shard->directory->census);
+    if (shard->directory->is_counting) proxy_discovery_cancel(&shard->directory->discovery);
 }
 
 void proxy_directory_close(struct proxy_shard *shard) {

@@ -16,23 +16,24 @@ void proxy_count(const struct proxy_shard *shard, enum proxy_counter counter, ui
     rt_counter_add(&shard->site->metrics.counters[counter], count);
 }
 
-static void tour_step(struct rt_task *task) {
-    struct proxy_tour *tour = rt_container_of(task, struct proxy_tour, task);
-    struct proxy_shard *home = tour->home, *shards = home->site->shards;
-    if (tour->next == tour->end) {
-        tour->returned(tour);
+static void broadcast_step(struct rt_task *task) {
+    struct proxy_broadcast *broadcast = rt_container_of(task, struct proxy_broadcast, task);
+    struct proxy_shard *home = broadcast->home, *shards = home->site->shards;
+    if (broadcast->next == broadcast->end) {
+        broadcast->returned(broadcast);
         return proxy_shard_drop(home);
     }
-    tour->visit(tour, &shards[tour->next++]);
-    rt_post(tour->next == tour->end ? home->loop : shards[tour->next].loop, task);
+    broadcast->visit(broadcast, &shards[broadcast->next++]);
+    rt_post(broadcast->next == broadcast->end ? home->loop : shards[broadcast->next].loop, task);
 }
 
-void proxy_tour_start(struct proxy_tour *tour, struct proxy_shard *home, unsigned count) {
+void proxy_broadcast_start(struct proxy_broadcast *broadcast, struct proxy_shard *home,
+                           unsigned count) {
     assert(count > 0 && count <= home->site->shard_count);
-    tour->home = home;
-    tour->next = 0;
-    tour->end = count;
+    broadcast->home = home;
+    broadcast->next = 0;
+    broadcast->end = count;
     proxy_shard_hold(home);
-    rt_task_init(&tour->task, tour_step, "proxy.tour");
-    rt_post(home->site->shards[0].loop, &tour->task);
+    rt_task_init(&broadcast->task, broadcast_step, "proxy.tour");
+    rt_post(home->site->shards[0].loop, &broadcast->task);
 }

@@ -48,15 +48,16 @@ void proxy_count(const struct proxy_shard *shard, enum proxy_counter counter, ui
 
 // A task that visits other shards, each on its loop, and then returns. A visited shard may have
 // closed already. Embedded in the caller's state, which only the visits touch meanwhile.
-struct proxy_tour {
-    void (*visit)(struct proxy_tour *tour, struct proxy_shard *shard);
-    void (*returned)(struct proxy_tour *tour);
+struct proxy_broadcast {
+    void (*visit)(struct proxy_broadcast *broadcast, struct proxy_shard *shard);
+    void (*returned)(struct proxy_broadcast *broadcast);
     // Private
     struct rt_task task;
     struct proxy_shard *home;
     unsigned next, end;
 };
-// Visits the first `count` shards. `home` is held until the tour has returned.
-void proxy_tour_start(struct proxy_tour *tour, struct proxy_shard *home, unsigned count);
+// Visits the first `count` shards. `home` is held until the broadcast has returned.
+void proxy_broadcast_start(struct proxy_broadcast *broadcast, struct proxy_shard *home,
+                           unsigned count);
 
 #endif

@@ -66,12 +66,12 @@ static void get_metrics(struct rt_http_request *request) {
 
 struct stats_call {
     struct proxy_call call;
-    struct proxy_tour tour;
+    struct proxy_broadcast broadcast;
     struct rt_buf list;  // A JSON array without its end.
 };
 
-static void tunnels_print(struct proxy_tour *tour, struct proxy_shard *shard) {
-    struct rt_buf *list = &rt_container_of(tour, struct stats_call, tour)->list;
+static void tunnels_print(struct proxy_broadcast *broadcast, struct proxy_shard *shard) {
+    struct rt_buf *list = &rt_container_of(broadcast, struct stats_call, broadcast)->list;
     rt_list_each (node, &shard->tunnels) {
         json_t *stats = proxy_relay_stats(rt_container_of(node, struct proxy_relay, node));
         if (list->size > 1) rt_buf_print(list, ",");
@@ -80,8 +80,8 @@ static void tunnels_print(struct proxy_tour *tour, struct proxy_shard *shard) {
     }
 }
 
-static void tunnels_reply(struct proxy_tour *tour) {
-    struct stats_call *self = rt_container_of(tour, struct stats_call, tour);
+static void tunnels_reply(struct proxy_broadcast *broadcast) {
+    struct stats_call *self = rt_container_of(broadcast, struct stats_call, broadcast);
     struct rt_buf list = self->list;
     rt_buf_print(&list, "]");
     rt_http_reply(proxy_call_end(&self->call), 200, "application/json", rt_buf_bytes(&list));
@@ -104,8 +104,8 @@ static void tunnels_collect(struct proxy_call *call) {
             call, 401,
             "This operation requires super-user access: a role in the proxy's superUserRoles");
     rt_buf_print(&self->list, "[");
-    self->tour = (struct proxy_tour){.visit = tunnels_print, .returned = tunnels_reply};
-    proxy_tour_start(&self->tour, call->shard, call->shard->site->shard_count);
+    self->broadcast = (struct proxy_broadcast){.visit = tunnels_print, .returned = tunnels_reply};
+    proxy_broadcast_start(&self->broadcast, call->shard, call->shard->site->shard_count);
 }
 
 static void get_connections(struct rt_http_request *request) {

@@ -42,7 +42,7 @@ gem_library(gem_broker_service
         identity/scram.c
         identity/user_source.c
         resolve/assignment.c
-        resolve/companions_query.c
+        resolve/staging_topics_query.c
         resolve/list_query.c
         resolve/list_watch.c
         resolve/members_query.c
@@ -54,7 +54,7 @@ gem_library(gem_broker_service
         resolve/partitions_watch.c
         resolve/sizes_query.c
         resolve/snapshot.c
-        resolve/standing_query.c
+        resolve/status_query.c
         resolve/topic_cache.c
         tenants/connections.c
         tenants/limits.c

@@ -45,7 +45,8 @@ void broker_topic_cache_forget(struct broker_topic_cache *cache, struct rt_bytes
 enum { BROKER_RECORD_ID_SIZE = 16 };
 void broker_topic_record_id(const struct broker_topic_record *record,
                             uint8_t id[BROKER_RECORD_ID_SIZE]);
-uint64_t broker_record_tag(const uint8_t id[BROKER_RECORD_ID_SIZE]);  // in names of its companions
+// In names of its staging topics.
+uint64_t broker_record_tag(const uint8_t id[BROKER_RECORD_ID_SIZE]);
 // Returns the properties of a new topic that is read by offset: a nonce with this prefix.
 json_t *broker_topic_nonce_new(const struct broker_service *service, const char *prefix);
 

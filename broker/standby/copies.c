@@ -8,7 +8,7 @@
 #include "broker/storage/backup/piece.h"
 #include "runtime/digest/siphash.h"
 
-// A lane waits for BATCH_MIN ledgers while more are being opened.
+// A worker waits for BATCH_MIN ledgers while more are being opened.
 enum { OPENINGS_MAX = 64, HUNGRY_MAX = 2048, BATCH_MIN = 128, ADDS_MAX = 4096 };
 
 // THE TABLE
@@ -16,7 +16,7 @@ enum { OPENINGS_MAX = 64, HUNGRY_MAX = 2048, BATCH_MIN = 128, ADDS_MAX = 4096 };
 void standby_copies_init(struct standby_copies *self) {
     rt_list_init(&self->queued);
     rt_list_init(&self->hungry);
-    rt_list_init(&self->lanes);
+    rt_list_init(&self->workers);
 }
 
 struct standby_copy *standby_copy_find(const struct standby_copies *self, int64_t id) {
@@ -140,7 +140,7 @@ static void copy_open(struct standby_copies *self, struct standby_copy *copy) {
                                        .shape = {(unsigned)config->ensemble,
                                                  (unsigned)config->write_quorum,
                                                  (unsigned)config->ack_quorum},
-                                       .wish = {original.write_quorum, original.ack_quorum},
+                                       .preference = {original.write_quorum, original.ack_quorum},
                                        .closes = copy->closes && !is_hungry(copy)};
     struct opening *opening = RT_NEW(struct opening);
     opening->copies = self;
@@ -150,7 +150,7 @@ static void copy_open(struct standby_copies *self, struct standby_copy *copy) {
     rt_arena_fini(&arena);
 }
 
-// A LANE fetches one batch of entries and appends them.
+// A WORKER fetches one batch of entries and appends them.
 
 struct add {
     struct ledger_add add;
@@ -159,7 +159,7 @@ struct add {
 };
 
 struct share {
-    struct lane *lane;
+    struct worker *worker;
     struct standby_copy *copy;
     struct backup_piece_reader reader;
     struct add *adds;  // one round of them; the next begins when all have completed
@@ -168,7 +168,7 @@ struct share {
     bool has_failed;
 };
 
-struct lane {
+struct worker {
     struct standby_call call;
     struct standby_copies *copies;
     struct rt_list link;
@@ -178,14 +178,14 @@ struct lane {
     size_t count, busy;
 };
 
-static void lane_drop(struct lane *lane) {
-    struct standby_copies *self = lane->copies;
-    if (--lane->busy) return;
-    rt_list_remove(&lane->link);
-    rt_slice_drop(&lane->body);
-    rt_arena_fini(&lane->arena);
-    rt_free(lane);
-    self->lane_count--;
+static void worker_drop(struct worker *worker) {
+    struct standby_copies *self = worker->copies;
+    if (--worker->busy) return;
+    rt_list_remove(&worker->link);
+    rt_slice_drop(&worker->body);
+    rt_arena_fini(&worker->arena);
+    rt_free(worker);
+    self->worker_count--;
     advance(self);
 }
 
@@ -193,22 +193,22 @@ static void share_fail(struct share *share, rt_err err) {
     struct rt_why why;
     rt_why_write(&why, "writing the copy of ledger %" PRId64 ": %s", share->copy->target.id,
                  rt_err_text(err));
-    fail(share->lane->copies, err, &why);
+    fail(share->worker->copies, err, &why);
     share->has_failed = true;
 }
 
 static void on_added(struct ledger_add *done, rt_err err);
 
 static void share_append(struct share *share) {
-    struct lane *lane = share->lane;
+    struct worker *worker = share->worker;
     struct standby_copy *copy = share->copy;
     struct rt_bytes payload;
     struct backup_piece_reader reader = share->reader;
-    while (!lane->copies->err && share->pending < share->add_count &&
+    while (!worker->copies->err && share->pending < share->add_count &&
            backup_piece_next(&reader, &payload)) {
         struct add *add = &share->adds[share->pending];
-        const size_t offset = (size_t)(payload.data - rt_slice_bytes(lane->body).data);
-        struct rt_slice slice = rt_slice_sub(lane->body, offset, payload.size);
+        const size_t offset = (size_t)(payload.data - rt_slice_bytes(worker->body).data);
+        struct rt_slice slice = rt_slice_sub(worker->body, offset, payload.size);
         *add = (struct add){.share = share, .length = reader.length};
         const rt_err err =
             ledger_copy_append(copy->writer, &add->add, reader.entry - 1, slice, on_added);
@@ -222,8 +222,8 @@ static void share_append(struct share *share) {
     if (!is_hungry(copy) && copy->written.length != copy->target.length)
         share_fail(share, RT_ECORRUPT);
     if (share->has_failed) writer_free(copy);
-    if (!lane->copies->err) copy_place(lane->copies, copy);
-    lane_drop(lane);
+    if (!worker->copies->err) copy_place(worker->copies, copy);
+    worker_drop(worker);
 }
 
 static void share_resume(struct rt_task *task);
@@ -235,13 +235,13 @@ static void on_added(struct ledger_add *done, rt_err err) {
     struct standby_copy *copy = share->copy;
     if (err) share_fail(share, err);
     if (!share->has_failed) {
-        share->lane->copies->pair->bytes_behind -= add->length - copy->written.length;
+        share->worker->copies->pair->bytes_behind -= add->length - copy->written.length;
         copy->written.last_entry = done->entry;
         copy->written.length = add->length;
     }
     if (--share->pending) return;
     rt_task_init(&share->resumed, share_resume, "standby.append");
-    rt_defer(share->lane->copies->pair->loop, &share->resumed);
+    rt_defer(share->worker->copies->pair->loop, &share->resumed);
 }
 
 static void share_resume(struct rt_task *task) {
@@ -260,53 +260,53 @@ static rt_err share_take(struct share *share, struct rt_reader *r) {
         share->reader.length != copy->written.length)
         return RT_ECORRUPT;
     share->add_count = piece.entries < ADDS_MAX ? piece.entries : ADDS_MAX;
-    share->adds = rt_arena_zero(&share->lane->arena, share->add_count, sizeof(*share->adds));
+    share->adds = rt_arena_zero(&share->worker->arena, share->add_count, sizeof(*share->adds));
     return RT_OK;
 }
 
 static void on_fetched(struct standby_call *call, rt_err err) {
-    struct lane *lane = rt_container_of(call, struct lane, call);
-    struct standby_copies *self = lane->copies;
+    struct worker *worker = rt_container_of(call, struct worker, call);
+    struct standby_copies *self = worker->copies;
     if (err == RT_EAGAIN) rt_why_write(&call->why, "the primary has dropped the cut");
-    if (!err) lane->body = rt_slice_copy(rt_loop_slabs(self->pair->loop), NULL, call->body);
-    struct rt_reader r = rt_reader_over(rt_slice_bytes(lane->body));
-    for (size_t i = 0; !err && i < lane->count; i++) {
-        if (share_take(&lane->shares[i], &r))
+    if (!err) worker->body = rt_slice_copy(rt_loop_slabs(self->pair->loop), NULL, call->body);
+    struct rt_reader r = rt_reader_over(rt_slice_bytes(worker->body));
+    for (size_t i = 0; !err && i < worker->count; i++) {
+        if (share_take(&worker->shares[i], &r))
             err =
                 rt_why_set(&call->why, RT_ECORRUPT, "entries of ledger %" PRId64 " arrived damaged",
-                           lane->shares[i].copy->target.id);
+                           worker->shares[i].copy->target.id);
     }
     if (err) fail(self, err, &call->why);
-    lane->busy += err ? 0 : lane->count;
-    for (size_t i = 0; !err && i < lane->count; i++) share_append(&lane->shares[i]);
-    lane_drop(lane);
+    worker->busy += err ? 0 : worker->count;
+    for (size_t i = 0; !err && i < worker->count; i++) share_append(&worker->shares[i]);
+    worker_drop(worker);
 }
 
-static void lane_start(struct standby_copies *self) {
-    struct lane *lane = RT_NEW(struct lane);
+static void worker_start(struct standby_copies *self) {
+    struct worker *worker = RT_NEW(struct worker);
     struct rt_buf request = {0};
     struct rt_writer w = rt_writer_into(&request);
     int64_t bytes = 0;
     rt_write_varint(&w, (uint64_t)self->cut);
-    while (self->hungry_count && lane->count < STANDBY_BATCH_RANGES) {
+    while (self->hungry_count && worker->count < STANDBY_BATCH_RANGES) {
         struct standby_copy *copy = rt_container_of(self->hungry.next, struct standby_copy, work);
         const int64_t entries = copy->target.last_entry - copy->written.last_entry;
         bytes += copy->target.length - copy->written.length + entries;
-        if (lane->count && bytes > STANDBY_BATCH_BYTES) break;
+        if (worker->count && bytes > STANDBY_BATCH_BYTES) break;
         rt_list_remove(&copy->work);
         self->hungry_count--;
-        lane->shares[lane->count++] = (struct share){.lane = lane, .copy = copy};
+        worker->shares[worker->count++] = (struct share){.worker = worker, .copy = copy};
         rt_write_varint(&w, (uint64_t)copy->target.id);
         rt_write_varint(&w, (uint64_t)(copy->written.last_entry + 1));
         rt_write_varint(&w, (uint64_t)entries);
         if (bytes > STANDBY_BATCH_BYTES) break;
     }
-    lane->copies = self;
-    lane->busy = 1;
-    lane->call.done = on_fetched;
-    rt_list_push_back(&self->lanes, &lane->link);
-    self->lane_count++;
-    standby_call_start(self->pair, &lane->call, NULL, "entries", rt_buf_bytes(&request));
+    worker->copies = self;
+    worker->busy = 1;
+    worker->call.done = on_fetched;
+    rt_list_push_back(&self->workers, &worker->link);
+    self->worker_count++;
+    standby_call_start(self->pair, &worker->call, NULL, "entries", rt_buf_bytes(&request));
     rt_buf_fini(&request);
 }
 
@@ -322,10 +322,10 @@ static void advance(struct standby_copies *self) {
         else
             copy_open(self, copy);
     }
-    while (!self->err && self->lane_count < STANDBY_LANES &&
-           self->hungry_count >= (self->openings && self->lane_count ? BATCH_MIN : 1))
-        lane_start(self);
-    if (self->openings || self->lane_count) return;
+    while (!self->err && self->worker_count < STANDBY_WORKERS &&
+           self->hungry_count >= (self->openings && self->worker_count ? BATCH_MIN : 1))
+        worker_start(self);
+    if (self->openings || self->worker_count) return;
     while (rt_list_pop_front(&self->queued) || rt_list_pop_front(&self->hungry)) continue;
     self->hungry_count = 0;
     self->is_running = false;
@@ -352,6 +352,6 @@ void standby_copies_run(struct standby_copies *self, int64_t cut) {
 void standby_copies_cancel(struct standby_copies *self) {
     if (!self->is_running) return;
     fail(self, RT_ECANCELED, &(struct rt_why){"canceled"});
-    rt_list_each (link, &self->lanes)
-        standby_call_cancel(&rt_container_of(link, struct lane, link)->call);
+    rt_list_each (link, &self->workers)
+        standby_call_cancel(&rt_container_of(link, struct worker, link)->call);
 }

@@ -26,7 +26,7 @@ struct standby_copy {
     struct rt_list work;     // private
 };
 
-enum { STANDBY_LANES = 4 };
+enum { STANDBY_WORKERS = 4 };
 
 struct standby_copies {
     // Set by the owner, who zeroes all others and calls standby_copies_init.
@@ -38,9 +38,9 @@ struct standby_copies {
     struct rt_why why;
 
     int64_t cut;  // private from here
-    struct rt_list queued, hungry, lanes;
+    struct rt_list queued, hungry, workers;
     size_t hungry_count;
-    unsigned openings, lane_count;
+    unsigned openings, worker_count;
     struct rt_task begun;
     bool is_running;
     rt_err err;

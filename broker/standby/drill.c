@@ -143,17 +143,18 @@ static const char *hindrance_of(const struct standby_pair *pair) {
 
 void standby_drill_answer(struct standby_pair *pair, struct rt_http_request *request,
                           json_t *body) {
-    struct backup_request wish = {0};
+    struct backup_request requested = {0};
     struct backup_run_options options;
     struct backup_key key;
     if (strcmp(rt_http_method(request), "GET") == 0)
         return json_reply(pair, request, runs_describe(pair));
-    if (backup_request_read(&wish, body, &key))
-        return standby_request_refuse(pair, request, 400, "%s", wish.why.text);
+    if (backup_request_read(&requested, body, &key))
+        return standby_request_refuse(pair, request, 400, "%s", requested.why.text);
     if (hindrance_of(pair))
         return standby_request_refuse(pair, request, 409, "%s", hindrance_of(pair));
-    if (backup_request_options(&wish, &pair->options.config->backup, &pair->backup_key, &options) ||
-        drill_begin(pair, &options, &wish.why))
-        return standby_request_refuse(pair, request, 412, "%s", wish.why.text);
+    if (backup_request_options(&requested, &pair->options.config->backup, &pair->backup_key,
+                               &options) ||
+        drill_begin(pair, &options, &requested.why))
+        return standby_request_refuse(pair, request, 412, "%s", requested.why.text);
     json_reply(pair, request, backup_run_describe(pair->drill->run));
 }

@@ -8,7 +8,7 @@
 // A full table takes no more marks. Evicting the oldest would let a sweep over more objects than
 // the table holds lose each mark before it asks again. But the marks of objects that another loop
 // has deleted must go some time.
-enum { MARKS_MAX = 100000, MARK_STALE_S = 24 * 3600, PATIENCE_MS = 2000 };
+enum { MARKS_MAX = 100000, MARK_STALE_S = 24 * 3600, TIMEOUT_MS = 2000 };
 
 // An intent ends only when one pass has deleted all its objects, and each pass asks for all of
 // them. So the objects that were deleted last stay permitted.
@@ -29,7 +29,7 @@ struct guard {
     bool is_reading;
     struct rt_task begin;
     struct meta_record_op op;
-    struct rt_timer patience;  // for `op`
+    struct rt_timer timeout;  // for `op`
     struct rt_arena arena;
 };
 
@@ -97,7 +97,7 @@ static void on_role(struct meta_record_op *op, rt_err err) {
     struct standby_role role = {.state = STANDBY_UNPAIRED};
     struct rt_list *link;
     rt_err refusal = err && err != RT_ENOTFOUND ? RT_EUNREACHABLE : RT_OK;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     if (!refusal) self->face.has_standby = !err;
     if (!err && standby_role_decode(op->data, &role)) refusal = RT_EBUSY;
     if (err == RT_ENOTFOUND) marks_clear(self);
@@ -111,14 +111,14 @@ static void on_role(struct meta_record_op *op, rt_err err) {
     offload_storage_drop(self->storage);
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    meta_record_cancel(&rt_container_of(timer, struct guard, patience)->op);
+static void timeout_fire(struct rt_timer *timer) {
+    meta_record_cancel(&rt_container_of(timer, struct guard, timeout)->op);
 }
 
 static void role_read(struct rt_task *task) {
     struct guard *self = rt_container_of(task, struct guard, begin);
     rt_list_splice(&self->asks, &self->later);
-    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     meta_record_follow(self->storage->records, &self->op, RT_BYTES_LITERAL(STANDBY_ROLE_PATH),
                        &self->arena, NULL, on_role);
 }
@@ -158,6 +158,6 @@ void standby_objects_guard(struct offload_storage *storage) {
     rt_list_init(&self->asks);
     rt_list_init(&self->later);
     rt_task_init(&self->begin, role_read, "standby.objects");
-    rt_timer_init(&self->patience, storage->loop, patience_fire, "standby.objects_patience");
+    rt_timer_init(&self->timeout, storage->loop, timeout_fire, "standby.objects_patience");
     storage->guard = &self->face;
 }

@@ -14,7 +14,7 @@
 #include "broker/storage/offload/tiered.h"
 
 enum { READ_ENTRIES = 1024, POLL_MS = 250 };
-enum { STORE_PATIENCE_MS = 10000 };  // less than a relay to the leader waits
+enum { STORE_TIMEOUT_MS = 10000 };  // less than a relay to the leader waits
 
 struct reading {
     struct standby_pair *pair;
@@ -227,7 +227,7 @@ static void on_dynamic(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = self->pair;
     if (err && err != RT_ENOTFOUND) return reading_end(self, rt_err_text(err));
     if (!err) self->dynamic = op->data;
-    self->deadline_ns = rt_loop_now(pair->loop) + STORE_PATIENCE_MS * RT_NS_PER_MS;
+    self->deadline_ns = rt_loop_now(pair->loop) + STORE_TIMEOUT_MS * RT_NS_PER_MS;
     self->walk = (struct broker_ledger_walk){
         .records = pair->access.records,
         .path = broker_record_path(rt_bytes_of(self->job.topic), &self->arena),

@@ -14,7 +14,7 @@ gem_library(gem_broker_topic
         entry_properties.c
         events.c
         bundle_closing.c
-        first_taker.c
+        first_ready_consumer.c
         key_stats.c
         keys.c
         limits.c
@@ -47,7 +47,7 @@ gem_library(gem_broker_topic
         subscription/oversized.c
         subscription/subscription.c
         subscription/unclaimed.c
-        takers.c
+        ready_consumers.c
         topic.c
         topics.c
         trimming.c

@@ -269,7 +269,7 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
     bool is_settled = list.count || !subscription->consumer_count;
     // Entries that cannot be moved to another topic stay, whatever the consumers do. Committed
     // half messages are in no backlog.
-    if (backlog || broker_name_is_companion(&subscription->topic->name))
+    if (backlog || broker_name_is_staging(&subscription->topic->name))
         parts_look(subscription, &list, BROKER_BLOCK_MOVE_STUCK);
     size_t stuck = list.count;
     if (backlog && !subscription->consumer_count)

@@ -328,7 +328,7 @@ static void sending_end(struct broker_chunked_message *message) {
     rt_charge_end(&message->reserved);
     rt_list_remove(&message->link);
     broker_note_remove(&message->consumer->notes, &message->note);
-    broker_takers_offer(message->consumer);
+    broker_ready_consumers_offer(message->consumer);
     rt_flush_later(subscription->topic->loop, &subscription->dispatch);
 }
 

@@ -120,7 +120,7 @@ static void pending_add(struct broker_subscription *subscription,
     subscription->entrusted++;
     rt_list_remove(&consumer->link);
     rt_list_push_back(&subscription->consumers, &consumer->link);
-    broker_takers_put_last(consumer);
+    broker_ready_consumers_put_last(consumer);
     if (consumer->allowance) consumer->allowance->used_bytes += sizeof(*pending);
     if (subscription->type == BROKER_SUB_KEY_SHARED)
         broker_keys_sent(&subscription->keys, pending->slot, pending->ordinal);

@@ -2,7 +2,7 @@
 
 #include "broker/topic/topic.h"
 
-enum { PATIENCE_MS = 2000 };
+enum { TIMEOUT_MS = 2000 };
 
 struct departure {
     struct rt_list link;
@@ -13,12 +13,12 @@ struct departure {
     struct broker_urls urls;  // for consumers; in the arena
     bool has_urls;
     struct rt_list notices;
-    struct rt_timer patience;
+    struct rt_timer timeout;
 };
 
 static void depart(struct departure *departure, const struct broker_urls *urls) {
     rt_list_remove(&departure->link);
-    rt_timer_cancel(&departure->patience);
+    rt_timer_cancel(&departure->timeout);
     while (!rt_list_is_empty(&departure->notices)) {
         struct broker_departure_notice *notice = rt_container_of(
             rt_list_pop_front(&departure->notices), struct broker_departure_notice, link);
@@ -29,8 +29,8 @@ static void depart(struct departure *departure, const struct broker_urls *urls) 
     rt_free(departure);
 }
 
-static void on_patience(struct rt_timer *timer) {
-    depart(rt_container_of(timer, struct departure, patience), NULL);
+static void on_timeout(struct rt_timer *timer) {
+    depart(rt_container_of(timer, struct departure, timeout), NULL);
 }
 
 void broker_departures_init(struct broker_topics *topics) {
@@ -53,8 +53,8 @@ void broker_departure_begin(struct broker_topics *topics, struct rt_bytes space,
     rt_buf_append(&departure->space, space);
     rt_list_init(&departure->notices);
     rt_list_push_back(&topics->departures, &departure->link);
-    rt_timer_init(&departure->patience, topics->loop, on_patience, "broker.departure");
-    rt_timer_after(&departure->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&departure->timeout, topics->loop, on_timeout, "broker.departure");
+    rt_timer_after(&departure->timeout, TIMEOUT_MS * RT_NS_PER_MS);
 }
 
 static struct departure *departure_of(const struct broker_topic *topic) {

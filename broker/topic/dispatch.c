@@ -48,9 +48,9 @@ static bool has_keys(const struct broker_subscription *subscription) {
     return subscription->type == BROKER_SUB_KEY_SHARED;
 }
 
-static struct broker_consumer *taker(struct broker_subscription *subscription) {
+static struct broker_consumer *recipient(struct broker_subscription *subscription) {
     if (broker_subscription_is_shared(subscription) && !has_room(subscription)) return NULL;
-    return broker_takers_first(subscription);
+    return broker_ready_consumers_first(subscription);
 }
 
 // Acknowledges an entry that no consumer is to get: a marker, an aborted message, one with an
@@ -82,7 +82,7 @@ static void to_owner(struct broker_subscription *subscription, struct broker_del
     uint32_t slot = broker_keys_slot(keys, broker_entry_hash(delivery->facts));
     bool has_waited = subscription->reads == BROKER_READS_WAITING;
     if (has_waited && !broker_keys_is_next(keys, slot, entry->ordinal)) return;
-    struct broker_member *member = broker_keys_taker(keys, slot, entry->ordinal);
+    struct broker_member *member = broker_keys_recipient(keys, slot, entry->ordinal);
     struct broker_consumer *consumer =
         member ? rt_container_of(member, struct broker_consumer, member) : NULL;
     if (consumer && has_room(subscription) && takes(consumer) &&
@@ -122,13 +122,13 @@ static enum broker_dispatch_decision parts_see(struct broker_subscription *subsc
                                                const struct broker_entry_facts *facts) {
     bool is_from_part = subscription->reading->is_from_part;
     const struct broker_topics *topics = subscription->topic->topics;
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
-    for (uint64_t rows = subscription->seeing_parts; rows && !sight; rows &= rows - 1) {
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
+    for (uint64_t rows = subscription->seeing_parts; rows && !decision; rows &= rows - 1) {
         const struct broker_part_kind *kind = topics->parts[__builtin_ctzll(rows)];
         if (!is_from_part || kind->filters_compacted)
-            sight = kind->filter_entry(subscription, entry, facts);
+            decision = kind->filter_entry(subscription, entry, facts);
     }
-    return sight;
+    return decision;
 }
 
 static bool parts_hold(const struct broker_subscription *subscription, uint64_t ordinal,
@@ -149,7 +149,7 @@ static void waiting_drop(struct broker_subscription *subscription,
     if (subscription->reads != BROKER_READS_WAITING) return;
     uint32_t slot = broker_keys_slot(keys, broker_entry_hash(facts));
     if (!broker_keys_is_next(keys, slot, entry->ordinal) ||
-        !broker_keys_taker(keys, slot, entry->ordinal))
+        !broker_keys_recipient(keys, slot, entry->ordinal))
         return;
     broker_keys_sent(keys, slot, entry->ordinal);
     broker_keys_returned(keys, slot);
@@ -184,16 +184,16 @@ static bool dispatched(struct broker_subscription *subscription, const struct ma
 static enum broker_dispatch_decision consumer_choose(struct broker_subscription *subscription,
                                                      struct broker_delivery *delivery,
                                                      struct broker_consumer **consumer) {
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
     if (parts_hold(subscription, delivery->entry->ordinal, &delivery->batch))
-        sight = BROKER_DISPATCH_DEFER;
-    else if (!has_keys(subscription) && !(*consumer = taker(subscription)))
-        sight = BROKER_DISPATCH_WAIT;
+        decision = BROKER_DISPATCH_DEFER;
+    else if (!has_keys(subscription) && !(*consumer = recipient(subscription)))
+        decision = BROKER_DISPATCH_WAIT;
     else if (subscription->is_filtered)
-        sight = broker_parts_accept(subscription, delivery, consumer);
-    if (sight == BROKER_DISPATCH_DEFER)
+        decision = broker_parts_accept(subscription, delivery, consumer);
+    if (decision == BROKER_DISPATCH_DEFER)
         waiting_drop(subscription, delivery->entry, delivery->facts);
-    return sight;
+    return decision;
 }
 
 // Gives the entry the ordering key that it has once it is converted (broker/forms/to_pulsar.h).
@@ -221,19 +221,19 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     if (is_message && has_keys(subscription) &&
         !broker_mixed_keys_admit(subscription, entry, &facts, scratch))
         return false;
-    enum broker_dispatch_decision sight =
+    enum broker_dispatch_decision decision =
         is_message ? parts_see(subscription, entry, &facts) : BROKER_DISPATCH_SKIP;
     struct broker_delivery delivery = {
         .entry = entry, .facts = &facts, .batch = broker_acks_batch(acks, entry->ordinal)};
-    if (!sight) sight = consumer_choose(subscription, &delivery, &consumer);
-    if (sight == BROKER_DISPATCH_WAIT) return false;
+    if (!decision) decision = consumer_choose(subscription, &delivery, &consumer);
+    if (decision == BROKER_DISPATCH_WAIT) return false;
     bool is_unwanted = consumer && !wants_key(consumer, &facts);
-    if (!sight && consumer && !is_unwanted && broker_consumer_stops_at(consumer, &delivery))
+    if (!decision && consumer && !is_unwanted && broker_consumer_stops_at(consumer, &delivery))
         return false;
-    bool is_skipped = sight == BROKER_DISPATCH_SKIP;
+    bool is_skipped = decision == BROKER_DISPATCH_SKIP;
     if (subscription->reads == BROKER_READS_AGAIN)
         (void)broker_ordinal_set_remove(&subscription->again, entry->ordinal);
-    if (sight == BROKER_DISPATCH_DEFER) return dispatched(subscription, entry, true);
+    if (decision == BROKER_DISPATCH_DEFER) return dispatched(subscription, entry, true);
     is_skipped |= is_unwanted;
     (void)dispatched(subscription, entry, !is_skipped);
     if (is_skipped)
@@ -392,7 +392,7 @@ static bool waits_for_memory(struct broker_subscription *subscription, uint64_t 
     const struct broker_topic *topic = subscription->topic;
     if (managed_ledger_is_at_hand(topic->log, ordinal)) return false;
     if (broker_subscription_awaits_memory(subscription, ordinal)) return true;
-    const struct broker_consumer *consumer = taker(subscription);
+    const struct broker_consumer *consumer = recipient(subscription);
     return consumer && consumer->window &&
            !broker_read_window_enter(consumer->window, &subscription->window_place,
                                      read_size_bound(topic, ordinal));
@@ -591,7 +591,7 @@ static void dispatch(struct rt_account_wait *turn) {
     if (has_left(subscription) && subscription->reads == BROKER_READS_NEW && !let_go(subscription))
         return;  // a consumer or the timer starts the dispatch again
     broker_subscription_read_drop(subscription);
-    const struct broker_consumer *consumer = taker(subscription);
+    const struct broker_consumer *consumer = recipient(subscription);
     if (consumer && !(has_rate && is_throttled(subscription)))
         read_more(subscription, consumer->permits);
 }

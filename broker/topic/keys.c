@@ -263,8 +263,8 @@ void broker_keys_leave(struct broker_keys *keys, struct broker_member *member) {
 
 // ENTRIES
 
-struct broker_member *broker_keys_taker(const struct broker_keys *keys, uint32_t number,
-                                        uint64_t ordinal) {
+struct broker_member *broker_keys_recipient(const struct broker_keys *keys, uint32_t number,
+                                            uint64_t ordinal) {
     const struct broker_slot *slot = slot_find(keys, number);
     struct broker_member *owner = broker_keys_owner(keys, number_in_use(keys, number));
     if (!slot || keys->is_loose) return owner;

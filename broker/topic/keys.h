@@ -93,9 +93,9 @@ struct broker_member *broker_keys_rival(const struct broker_keys *keys,
 void broker_keys_leave(struct broker_keys *keys, struct broker_member *member);
 
 // Returns the member that may get the entry now, if it has permits. NULL: the entry has to wait.
-struct broker_member *broker_keys_taker(const struct broker_keys *keys, uint32_t slot,
-                                        uint64_t ordinal);
-// The entry was sent to the member that broker_keys_taker returned.
+struct broker_member *broker_keys_recipient(const struct broker_keys *keys, uint32_t slot,
+                                            uint64_t ordinal);
+// The entry was sent to the member that broker_keys_recipient returned.
 void broker_keys_sent(struct broker_keys *keys, uint32_t number, uint64_t ordinal);
 // An entry was acknowledged or returned. For a returned entry, call broker_keys_wait next.
 void broker_keys_returned(struct broker_keys *keys, uint32_t slot);

@@ -354,7 +354,7 @@ static bool is_needed_by_deletion(const struct broker_topic *topic) {
     rt_list_each (node, &topic->waiting) {
         if (rt_container_of(node, struct broker_wait, link)->deletes) return true;
     }
-    return broker_topic_is_internal(&topic->name) || broker_name_is_companion(&topic->name) ||
+    return broker_topic_is_internal(&topic->name) || broker_name_is_staging(&topic->name) ||
            broker_name_holds_delays(&topic->name);
 }
 

@@ -83,8 +83,8 @@ struct ledger_recipe broker_topic_ledger_recipe(const struct broker_topic *topic
     recipe.isolation = broker_namespace_isolation(&topic->topics->spaces, &topic->name);
     if (!topic->log) return recipe;
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
-    recipe.wish =
-        (struct ledger_wish){(unsigned)configs.replicas, (unsigned)configs.replicas_in_sync};
+    recipe.preference =
+        (struct ledger_preference){(unsigned)configs.replicas, (unsigned)configs.replicas_in_sync};
     return recipe;
 }
 

@@ -18,10 +18,10 @@ static struct broker_consumer *owner_of_key(struct broker_subscription *subscrip
 
 // Returns the active consumer, or for Shared the least recently served consumer with permits, by
 // priority level.
-static struct broker_consumer *taker(struct broker_subscription *subscription,
-                                     const struct broker_entry_facts *facts) {
+static struct broker_consumer *recipient(struct broker_subscription *subscription,
+                                         const struct broker_entry_facts *facts) {
     if (subscription->type == BROKER_SUB_KEY_SHARED) return owner_of_key(subscription, facts);
-    return broker_takers_first(subscription);
+    return broker_ready_consumers_first(subscription);
 }
 
 static void deliver(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
@@ -31,7 +31,7 @@ static void deliver(struct broker_consumer *consumer, const struct broker_delive
                                        facts->is_chunk};
     consumer->permits -= sent.messages;
     broker_stats_delivered(consumer, &sent, false);
-    broker_takers_put_last(consumer);
+    broker_ready_consumers_put_last(consumer);
     consumer->events->deliver(consumer, delivery);
 }
 
@@ -53,7 +53,7 @@ static void entry_pass(struct broker_subscription *subscription, const struct ma
     do {
         struct broker_delivery delivery = {.entry = entry, .facts = facts, .batch = rest};
         if (chunk.index) return later_chunk_pass(subscription, &delivery, &chunk);
-        struct broker_consumer *consumer = chosen ? chosen : taker(subscription, facts);
+        struct broker_consumer *consumer = chosen ? chosen : recipient(subscription, facts);
         if (!consumer) return;
         if (subscription->is_filtered) {
             if (broker_parts_accept(subscription, &delivery, &consumer)) return;

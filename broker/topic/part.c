@@ -45,12 +45,13 @@ void broker_parts_end(struct broker_topic *topic) {
 enum broker_dispatch_decision broker_parts_accept(struct broker_subscription *subscription,
                                                   const struct broker_delivery *delivery,
                                                   struct broker_consumer **consumer) {
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
-    for (struct broker_part *part = subscription->topic->parts; part && !sight; part = part->next) {
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
+    for (struct broker_part *part = subscription->topic->parts; part && !decision;
+         part = part->next) {
         if (part->kind->select_consumer)
-            sight = part->kind->select_consumer(part, subscription, delivery, consumer);
+            decision = part->kind->select_consumer(part, subscription, delivery, consumer);
     }
-    return sight;
+    return decision;
 }
 
 const struct broker_batch_acks *broker_parts_cut(struct broker_consumer *consumer,

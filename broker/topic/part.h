@@ -21,7 +21,7 @@ struct broker_cursor_change;
 struct broker_delivery;
 struct broker_entry_facts;
 struct broker_event;
-struct broker_figures;
+struct broker_feature_stats;
 struct broker_pieces;
 struct broker_producer;
 struct broker_publish;
@@ -285,7 +285,7 @@ struct broker_part_kind {
     // Adds the feature's statistics of a subscription, or with NULL those of the topic.
     void (*add_stats)(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures);
+                      struct broker_feature_stats *stats);
 };
 
 // Resumes loading after `migrate_stored_data`. Required also after broker_topic_fail.

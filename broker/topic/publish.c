@@ -104,10 +104,10 @@ static enum broker_publish_decision parts_decide(struct broker_publish *publish,
                                                  struct rt_bytes entry) {
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
         if (!part->kind->check_publish) continue;
-        enum broker_publish_decision turn = part->kind->check_publish(part, publish, entry);
-        if (turn == BROKER_PUBLISH_CONTINUE) continue;
+        enum broker_publish_decision decision = part->kind->check_publish(part, publish, entry);
+        if (decision == BROKER_PUBLISH_CONTINUE) continue;
         parts_undo(publish, part);
-        return turn;
+        return decision;
     }
     return BROKER_PUBLISH_CONTINUE;
 }
@@ -242,11 +242,11 @@ static void hold_back(struct broker_publish *publish, struct rt_slice entry) {
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
     publish->facts = facts;
-    enum broker_publish_decision turn = parts_decide(publish, rt_slice_bytes(entry));
-    if (turn == BROKER_PUBLISH_WAIT) return hold_back(publish, entry);
-    if (turn == BROKER_PUBLISH_REJECT)
+    enum broker_publish_decision decision = parts_decide(publish, rt_slice_bytes(entry));
+    if (decision == BROKER_PUBLISH_WAIT) return hold_back(publish, entry);
+    if (decision == BROKER_PUBLISH_REJECT)
         return refuse(publish, publish->refusal.reason, publish->refusal.why);
-    if (turn == BROKER_PUBLISH_DUPLICATE) {
+    if (decision == BROKER_PUBLISH_DUPLICATE) {
         publish->position = (struct proto_ml_position){-1, -1};
         return over_later(publish, RT_OK);
     }

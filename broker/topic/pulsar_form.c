@@ -67,17 +67,17 @@ static struct converter *converter_get(struct broker_topics *topics) {
 static struct rt_slice entry_convert(struct converter *self, const struct broker_topic *topic,
                                      const struct managed_entry *entry, enum broker_form_use use,
                                      const struct proto_pulsar_entry *parts) {
-    const struct broker_pulsar_wishes wishes = {.size_max =
-                                                    topic->topics->spaces.settings.message_size_max,
-                                                .partition = rt_bytes_of(topic->full),
-                                                .is_exact = use != BROKER_FOR_CONSUMER,
-                                                .keeps_compressed = use != BROKER_FOR_CONSUMER,
-                                                .adds_mark = use == BROKER_FOR_OWN_LOG};
+    const struct broker_pulsar_options requests = {
+        .size_max = topic->topics->spaces.settings.message_size_max,
+        .partition = rt_bytes_of(topic->full),
+        .is_exact = use != BROKER_FOR_CONSUMER,
+        .keeps_compressed = use != BROKER_FOR_CONSUMER,
+        .adds_mark = use == BROKER_FOR_OWN_LOG};
     if (!rt_timer_is_armed(&self->expiry)) rt_timer_after(&self->expiry, KEPT_MS * RT_NS_PER_MS);
     rt_buf_clear(&self->output);
-    rt_err err = broker_form_to_pulsar(&self->scratch, parts, &wishes, &self->output);
+    rt_err err = broker_form_to_pulsar(&self->scratch, parts, &requests, &self->output);
     self->made_bytes += self->scratch.built.size;
-    if (self->output.size > wishes.size_max + PROTO_PULSAR_FRAME_PADDING)
+    if (self->output.size > requests.size_max + PROTO_PULSAR_FRAME_PADDING)
         rt_log_warn("broker", BROKER_FORM_TOO_LARGE_TEXT " topic=%s entry=%lld:%lld", topic->full,
                     (long long)entry->position.ledger, (long long)entry->position.entry);
     if (!err)

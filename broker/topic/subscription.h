@@ -29,8 +29,8 @@
 #include "broker/topic/place.h"
 #include "broker/topic/rate.h"
 #include "broker/topic/read_window.h"
+#include "broker/topic/ready_consumers.h"
 #include "broker/topic/stats.h"
-#include "broker/topic/takers.h"
 
 struct broker_topic;
 struct broker_subscription;
@@ -84,8 +84,8 @@ struct broker_consumer {
     struct broker_subscription *subscription;  // private from here
     struct rt_list link;
     struct broker_member member;
-    uint64_t turn;            // takers.h: when it joined or was served last
-    uint32_t taker_place;     // its index in their heap, from 1 on; 0: not there
+    uint64_t turn;            // ready_consumers.h: when it joined or was served last
+    uint32_t ready_place;     // its index in their heap, from 1 on; 0: not there
     uint32_t oversized_size;  // of the entry above entry_size_max at which it has stopped; 0: none
     uint64_t oversized;       // the ordinal of that entry
     int64_t permits;
@@ -138,7 +138,7 @@ struct broker_subscription {
     // In the order of joining, but Shared moves a served one to the end, and Failover sorts by
     // name.
     struct rt_list consumers;
-    struct broker_takers takers;
+    struct broker_ready_consumers ready_consumers;
     struct broker_window_place window_place;
     unsigned consumer_count;
     struct broker_consumer *active;

@@ -33,8 +33,8 @@ struct reading {
 static void half_settings_force(const struct broker_topic *topic,
                                 struct broker_settings *settings) {
     enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
-    if (role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) settings->replicates = false;
-    if (role != BROKER_HALF_COMPANION) return;
+    if (role == BROKER_HALF_STAGING || role == BROKER_HALF_LETTERS) settings->replicates = false;
+    if (role != BROKER_HALF_STAGING) return;
     settings->deduplicates = settings->delays = settings->transacts = settings->has_shadows = false;
     settings->ignores_quotas = settings->creates_subscriptions = true;
     settings->ttl_s = 0;

@@ -1,4 +1,4 @@
-// The commands of the group `queues` for half messages. Their topic is a companion.
+// The commands of the group `queues` for half messages. Their topic is a staging topic.
 #include "cli/admin/admin_commands.h"
 
 #define ONE "{topic}/halves/{id|path}"

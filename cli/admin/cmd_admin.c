@@ -299,10 +299,10 @@ static int run_words(const struct admin_access *access, const struct line *line)
 }
 
 static int run_complete(const struct admin_access *access, const char *const *words, int count) {
-    enum { PATIENCE_S = 2 };
+    enum { TIMEOUT_S = 2 };
     struct admin_access impatient = *access;
     struct admin_session session;
-    impatient.timeout_s = PATIENCE_S;
+    impatient.timeout_s = TIMEOUT_S;
     if (access->user[0] && !access->password_file[0]) return CLI_FAILED;  // it must not prompt
     if (count != 4 || admin_session_open(&session, command_name, &impatient)) return CLI_FAILED;
     admin_complete(&session, words[1], words[2], words[3]);

@@ -128,7 +128,7 @@ struct apply {
     json_t *clusters;             // NULL: not known
     json_t *tenants;              // true for each tenant whose namespaces were listed
     json_t *records;              // of the namespaces, by name
-    json_t *companions;           // for each TENANT/NAMESPACE/TOPIC, the names of its companions
+    json_t *staging_topics;  // for each TENANT/NAMESPACE/TOPIC, the names of its staging topics
 };
 
 // items.c

@@ -13,7 +13,7 @@ typedef bool take_fn(struct reading *self, const struct apply_request *request);
 struct reading {
     struct apply *run;
     struct apply_requests next;
-    struct rt_buf takers;  // take_fn *, one for each of `next`
+    struct rt_buf handlers;  // take_fn *, one for each of `next`
     bool reads_all;        // tenants and namespaces that the file does not name, too
 };
 
@@ -21,7 +21,7 @@ static void ask(struct reading *self, const struct apply_item *item, const char 
                 take_fn *take) {
     if (apply_request_find(self->run, &self->next, "GET", path)) return;
     apply_request_add(self->run, &self->next, item, "GET", path, NULL);
-    rt_buf_append(&self->takers, RT_BYTES((const void *)&take, sizeof(take)));
+    rt_buf_append(&self->handlers, RT_BYTES((const void *)&take, sizeof(take)));
 }
 
 static void ask_below(struct reading *self, const struct apply_item *item, const char *last,
@@ -64,9 +64,9 @@ static void topic_take(struct apply *run, const struct apply_item *space, const 
     const char *full = rt_arena_print(&run->arena, "persistent://%s/%s", space->name, name);
     if (target) {
         const char *key = rt_arena_print(&run->arena, "%s/%s", space->name, target);
-        if (!json_object_get(run->companions, key))
-            json_object_set_new(run->companions, key, json_array());
-        json_array_append_new(json_object_get(run->companions, key), json_string(name));
+        if (!json_object_get(run->staging_topics, key))
+            json_object_set_new(run->staging_topics, key, json_array());
+        json_array_append_new(json_object_get(run->staging_topics, key), json_string(name));
         return;
     }
     struct apply_item *topic = apply_cluster_add(run, &apply_topic, space, name, row);
@@ -226,20 +226,20 @@ static bool clusters_take(struct reading *self, const struct apply_request *requ
 
 static bool round_run(struct reading *self) {
     struct apply_requests round = self->next;
-    struct rt_buf takers = self->takers;
+    struct rt_buf handlers = self->handlers;
     bool is_read = true;
     self->next = (struct apply_requests){0};
-    self->takers = (struct rt_buf){0};
+    self->handlers = (struct rt_buf){0};
     apply_requests_send(self->run, &round);
     for (size_t i = 0; is_read && i < round.count; i++) {
         take_fn *take;
-        memcpy((void *)&take, takers.data + i * sizeof(take), sizeof(take));
+        memcpy((void *)&take, handlers.data + i * sizeof(take), sizeof(take));
         is_read = take(self, round.all[i]);
         if (!is_read && !round.all[i]->failure) round.all[i]->failure = "the answer is incomplete";
         if (!is_read) apply_failure_print(self->run, round.all[i]);
     }
     apply_requests_fini(&round);
-    rt_buf_fini(&takers);
+    rt_buf_fini(&handlers);
     return is_read;
 }
 
@@ -269,6 +269,6 @@ bool apply_cluster_read(struct apply *run) {
     if (is_read) first_ask(&self);
     while (is_read && self.next.count) is_read = round_run(&self);
     apply_requests_fini(&self.next);
-    rt_buf_fini(&self.takers);
+    rt_buf_fini(&self.handlers);
     return is_read;
 }

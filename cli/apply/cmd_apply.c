@@ -80,7 +80,7 @@ static int session_run(struct apply *run) {
     run->file.sections = apply_keep(run, json_object());
     run->tenants = apply_keep(run, json_object());
     run->records = apply_keep(run, json_object());
-    run->companions = apply_keep(run, json_object());
+    run->staging_topics = apply_keep(run, json_object());
     const int status = run->flags.exports ? cluster_export(run) : file_apply(run);
     for (size_t i = 0; i < APPLY_STAGES; i++) apply_requests_fini(&run->stages[i]);
     items_fini(&run->file);

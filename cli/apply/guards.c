@@ -98,14 +98,15 @@ static void log_ask(struct apply *run, struct apply_requests *looks, const struc
 static void topic_ask(struct apply *run, struct apply_requests *looks,
                       const struct apply_item *topic) {
     const long long count = json_integer_value(json_object_get(topic->value, "partitions"));
-    const json_t *companions = json_object_get(
-        run->companions, rt_arena_print(&run->arena, "%s/%s", topic->parent->name, topic->name));
+    const json_t *staging_topics =
+        json_object_get(run->staging_topics,
+                        rt_arena_print(&run->arena, "%s/%s", topic->parent->name, topic->name));
     if (!count) log_ask(run, looks, topic, topic->name);
     for (long long i = 0; i < count; i++)
         log_ask(run, looks, topic,
                 rt_arena_print(&run->arena, "%s-partition-%lld", topic->name, i));
-    for (size_t i = 0; i < json_array_size(companions); i++)
-        log_ask(run, looks, topic, json_string_value(json_array_get(companions, i)));
+    for (size_t i = 0; i < json_array_size(staging_topics); i++)
+        log_ask(run, looks, topic, json_string_value(json_array_get(staging_topics, i)));
 }
 
 static bool is_zero(const json_t *count) {

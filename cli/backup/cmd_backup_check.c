@@ -15,7 +15,7 @@
 #include "runtime/text/time_text.h"
 
 // The listing shows whether the place is right, so it does not try for long.
-enum { PROGRESS_S = 2, LISTING_PATIENCE_MS = 2000 };
+enum { PROGRESS_S = 2, LISTING_TIMEOUT_MS = 2000 };
 
 struct check_flags {
     struct admin_access access;
@@ -209,7 +209,7 @@ static void check_begin(struct rt_task *task) {
         return rt_latch_open(self->ended);
     }
     self->quick = self->place;
-    self->quick.settings.patience_ms = LISTING_PATIENCE_MS;
+    self->quick.settings.wait_timeout_ms = LISTING_TIMEOUT_MS;
     if (object_store_open(rt_loop_current(), &self->quick.settings, &self->quick.store, &why))
         rt_panic("a store opens only once: %s", why.text);
     self->listing =

@@ -370,9 +370,9 @@ static int restore(struct restoring *self) {
     if (config->is_deleted || config->purges || *config->id) return deleted_restore(self);
     if (*config->key_file || *config->at || *config->as)
         return restore_topics_from_backup(
-            &self->session,
-            &(struct backup_topics_wish){config->from, config->key_file, config->instance,
-                                         config->at, config->as, self->words, config->is_dry_run});
+            &self->session, &(struct backup_topics_options){
+                                config->from, config->key_file, config->instance, config->at,
+                                config->as, self->words, config->is_dry_run});
     self->from = users_encode(&self->arena, self->config.from);
     json_t *topics = objects_list(self) ? installation_choose(self) : NULL;
     if (!topics) return CLI_FAILED;

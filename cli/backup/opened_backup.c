@@ -102,9 +102,10 @@ static void placement_keep(struct opened_backup *self, const struct backup_recor
     if (ledger && !proto_ledger_metadata_decode(record->data, &scratch, &metadata, &self->why)) {
         struct opened_placement *placement = &self->placements[ledger - manifest->ledgers];
         const struct rt_bytes isolation = managed_custom_value(&metadata, BOOKIE_ISOLATION_KEY);
-        placement->wish = ledger_is_archived(&metadata)
-                              ? backup_note_wish(ledger_archive_note(&metadata))
-                              : (struct ledger_wish){metadata.write_quorum, metadata.ack_quorum};
+        placement->preference =
+            ledger_is_archived(&metadata)
+                ? backup_note_preference(ledger_archive_note(&metadata))
+                : (struct ledger_preference){metadata.write_quorum, metadata.ack_quorum};
         if (isolation.size) placement->isolation = rt_arena_text(&self->arena, isolation);
     }
     rt_arena_fini(&scratch);

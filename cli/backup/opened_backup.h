@@ -17,7 +17,7 @@ struct opened_node {
 
 // Where the bookies had a ledger.
 struct opened_placement {
-    struct ledger_wish wish;
+    struct ledger_preference preference;
     const char *isolation;  // NULL: none
 };
 

@@ -241,7 +241,7 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
         found ? backup->placements[found - manifest->ledgers] : (struct opened_placement){0};
     json_t *ids = json_array(), *answer = NULL;
     struct rt_buf note = {0};
-    backup_note_write(placement.wish, &ledger, &note);
+    backup_note_write(placement.preference, &ledger, &note);
     for (size_t i = 0; strcmp(kind, "compacted") == 0 && i < part->info.ledger_count; i++) {
         json_array_append_new(ids, json_integer(part->ids[i].former));
         json_array_append_new(ids, json_integer(part->ids[i].id));

@@ -18,7 +18,7 @@
 
 struct restoring {
     struct admin_session *session;
-    const struct backup_topics_wish *wish;
+    const struct backup_topics_options *options;
     struct opened_backup backup;
     struct rt_arena arena;
     json_t *targets;   // the full names of the topics, by those in the backup
@@ -67,7 +67,7 @@ static bool topic_add(struct restoring *self, const char *word) {
         !(opened_backup_node(&self->backup, backup_topic_path(&name, &self->arena)) ||
           opened_backup_node(&self->backup, backup_partitioned_path(&name, &self->arena))))
         return false;
-    const bool is_renamed = *self->wish->as && name_parse(self, self->wish->as, &target);
+    const bool is_renamed = *self->options->as && name_parse(self, self->options->as, &target);
     json_object_set_new(self->targets, rt_arena_text(&self->arena, name.full),
                         rt_json_text(is_renamed ? target.full : name.full));
     return true;
@@ -76,7 +76,7 @@ static bool topic_add(struct restoring *self, const char *word) {
 // Adds the topics of a namespace that have their records below `root`.
 static void folder_add(struct restoring *self, const char *root, const char *space) {
     const char *folder = rt_arena_print(&self->arena, "%s/%s/persistent/", root, space);
-    const char *new_space = *self->wish->as ? self->wish->as : space;
+    const char *new_space = *self->options->as ? self->options->as : space;
     size_t count;
     for (const struct opened_node *node = opened_backup_nodes(&self->backup, folder, &count);
          count--; node++) {
@@ -183,7 +183,7 @@ static void topic_restore(struct restoring *self, const char *source, const char
                               .backup = &self->backup,
                               .source = source,
                               .target = target,
-                              .is_dry_run = self->wish->is_dry_run,
+                              .is_dry_run = self->options->is_dry_run,
                               .why = {"its namespace is not available"}};
     enum topic_copy_result result = TOPIC_COPY_FAILED;
     if (space_need(self, &copy) && !policies_find(self, &copy)) result = topic_copy_run(&copy);
@@ -197,7 +197,7 @@ static int topics_restore(struct restoring *self) {
     const char *source;
     json_t *target;
     rt_time_print(restore->manifest.id, time);
-    for (const char *const *word = self->wish->names; *word; word++) {
+    for (const char *const *word = self->options->names; *word; word++) {
         if (name_add(self, *word)) continue;
         pulsar_complain(self->session->command,
                         "the backup of %s has no topic or namespace %s, so nothing was restored. "
@@ -213,41 +213,44 @@ static int topics_restore(struct restoring *self) {
         topic_restore(self, source, json_string_value(target));
     printf("Topics: %u %s, %u restored before, %u not restored. Read %s of packs.\n",
            self->counts[TOPIC_COPY_RESTORED],
-           self->wish->is_dry_run ? "to be restored" : "restored", self->counts[TOPIC_COPY_PRESENT],
-           self->counts[TOPIC_COPY_FAILED], size_text(self, self->backup.read_bytes));
+           self->options->is_dry_run ? "to be restored" : "restored",
+           self->counts[TOPIC_COPY_PRESENT], self->counts[TOPIC_COPY_FAILED],
+           size_text(self, self->backup.read_bytes));
     return self->counts[TOPIC_COPY_FAILED] ? CLI_FAILED : CLI_OK;
 }
 
 // ARGUMENTS
 
 static const char *objection_of(struct restoring *self) {
-    const struct backup_topics_wish *wish = self->wish;
+    const struct backup_topics_options *options = self->options;
     uint64_t *at_ms = &self->backup.restore.at_ms;
     struct broker_name name;
-    if (!*wish->from || !*wish->key_file) return "a backup needs --from and --key-file";
-    if (!wish->names[0]) return "name the topics or namespaces to read from the backup";
-    if (*wish->at && (rt_time_parse(rt_bytes_of(wish->at), at_ms) || !*at_ms))
+    if (!*options->from || !*options->key_file) return "a backup needs --from and --key-file";
+    if (!options->names[0]) return "name the topics or namespaces to read from the backup";
+    if (*options->at && (rt_time_parse(rt_bytes_of(options->at), at_ms) || !*at_ms))
         return "--at is a time such as 2026-12-18T17:00:00Z";
-    if (!*wish->as) return NULL;
-    if (wish->names[1] || is_namespace(wish->as) != is_namespace(wish->names[0]))
+    if (!*options->as) return NULL;
+    if (options->names[1] || is_namespace(options->as) != is_namespace(options->names[0]))
         return "--as renames one topic to a topic, or one namespace to a namespace";
     const char *topic =
-        is_namespace(wish->as) ? rt_arena_print(&self->arena, "%s/t", wish->as) : wish->as;
+        is_namespace(options->as) ? rt_arena_print(&self->arena, "%s/t", options->as) : options->as;
     return name_parse(self, topic, &name) ? NULL : "--as is not a valid name";
 }
 
 int restore_topics_from_backup(struct admin_session *session,
-                               const struct backup_topics_wish *wish) {
-    struct restoring self = {
-        .session = session, .wish = wish, .targets = json_object(), .policies = json_object()};
+                               const struct backup_topics_options *options) {
+    struct restoring self = {.session = session,
+                             .options = options,
+                             .targets = json_object(),
+                             .policies = json_object()};
     struct backup_restore *restore = &self.backup.restore;
     const char *objection = objection_of(&self);
     int status = objection ? CLI_USAGE : CLI_FAILED;
-    restore->from = wish->from;
-    restore->instance = *wish->instance ? wish->instance : NULL;
+    restore->from = options->from;
+    restore->instance = *options->instance ? options->instance : NULL;
     if (objection)
         pulsar_complain(session->command, "%s", objection);
-    else if (backup_key_read_now(session->machine, wish->key_file, &restore->key,
+    else if (backup_key_read_now(session->machine, options->key_file, &restore->key,
                                  &self.backup.why) ||
              opened_backup_open(&self.backup, session->machine))
         pulsar_complain(session->command, "%s", self.backup.why.text);

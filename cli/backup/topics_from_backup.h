@@ -5,13 +5,13 @@
 #include "cli/admin/admin_session.h"
 
 // The flags; "": not given.
-struct backup_topics_wish {
+struct backup_topics_options {
     const char *from, *key_file, *instance, *at, *as;
     const char *const *names;  // of topics and namespaces; NULL follows
     bool is_dry_run;
 };
 // Returns the exit status.
 int restore_topics_from_backup(struct admin_session *session,
-                               const struct backup_topics_wish *wish);
+                               const struct backup_topics_options *options);
 
 #endif

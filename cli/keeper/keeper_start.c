@@ -50,7 +50,8 @@ static rt_err first_pods_start(struct keeper_view *view, struct rt_why *why) {
 
 rt_err keeper_count_take(struct keeper_view *view, struct rt_why *why) {
     rt_err err = RT_OK;
-    if (view->set.is_wish_new) err = keeper_set_patch(view, KEEPER_WANTED, view->set.wish, 0, why);
+    if (view->set.is_desired_value_new)
+        err = keeper_set_patch(view, KEEPER_WANTED, view->set.desired, 0, why);
     if (!err) err = first_pods_start(view, why);
     if (!err && view->set.lacks_ownership) err = keeper_replicas_own(view, why);
     return err;

@@ -1,8 +1,9 @@
 // The state of `geminga perf canary`, which its files share.
 //
-// A LANE is a topic with a producer and a consumer of numbered messages. Each lane lies in a bundle
-// of its own, so it can be moved alone. There are as many lanes as the cluster ever had brokers
-// during the run. A lane stays open when its broker fails, and so shows what a failover loses.
+// A PROBE is a topic with a producer and a consumer of numbered messages. Each probe lies in a
+// bundle of its own, so it can be moved alone. There are as many probes as the cluster ever had
+// brokers during the run. A probe stays open when its broker fails, and so shows what a failover
+// loses.
 //
 // Loop: that of the run.
 #ifndef GEMINGA_CLI_PERF_CANARY_H
@@ -23,9 +24,9 @@ struct canary_broker {
     struct rt_list link;
     char *id;             // host:port of its HTTP port
     bool is_listed;       // in the latest list of active brokers
-    uint64_t covered_ns;  // when it had a lane last, or was listed first
+    uint64_t covered_ns;  // when it had a probe last, or was listed first
     struct rt_histogram latency;
-    struct rt_gauge silence, lanes;
+    struct rt_gauge silence, probes;
 };
 
 enum canary_counter {
@@ -38,13 +39,13 @@ enum canary_counter {
     CANARY_COUNTERS
 };
 
-struct canary_lane {
+struct canary_probe {
     struct rt_list link;
     struct canary *canary;
     unsigned number;  // in the name of its topic
     char *topic, *bundle;
     struct canary_broker *broker;  // its owner at the last lookup, or the unknown one
-    uint64_t received_ns;          // when the last new message came, or the lane was made
+    uint64_t received_ns;          // when the last new message came, or the probe was made
     uint64_t totals[CANARY_COUNTERS];
 
     struct rt_counter counters[CANARY_COUNTERS];  // private from here
@@ -64,7 +65,7 @@ struct canary {
     const struct canary_config *config;
     uint64_t id;             // of this run, in each message
     struct rt_list brokers;  // the first one stands for owners that are not known
-    struct rt_list lanes;
+    struct rt_list probes;
     uint64_t checked_ns;  // when a check succeeded last, or the run began
     unsigned holds;       // what has to end before the run ends
     int status;
@@ -81,19 +82,19 @@ struct canary_broker *canary_broker_find(const struct canary *canary, struct rt_
 void canary_broker_list(struct canary *canary, const char *id);
 // Removes the brokers that were not marked since the last call. Returns the number of the others.
 unsigned canary_brokers_sweep(struct canary *canary);
-unsigned canary_broker_lanes(const struct canary *canary, const struct canary_broker *broker);
+unsigned canary_broker_probes(const struct canary *canary, const struct canary_broker *broker);
 void canary_brokers_measure(struct canary *canary);  // brings their gauges up to date
 
-// LANES (canary_lane.c)
+// PROBES (canary_probe.c)
 
-void canary_lane_add(struct canary *canary, unsigned number, const char *bundle);
-void canary_lane_connect(struct canary_lane *lane);  // opens what is not open
-void canary_lane_send(struct canary_lane *lane);
-void canary_lane_close(struct canary_lane *lane);
-void canary_lane_free(struct canary_lane *lane);  // after the canary has no holds
+void canary_probe_add(struct canary *canary, unsigned number, const char *bundle);
+void canary_probe_connect(struct canary_probe *probe);  // opens what is not open
+void canary_probe_send(struct canary_probe *probe);
+void canary_probe_close(struct canary_probe *probe);
+void canary_probe_free(struct canary_probe *probe);  // after the canary has no holds
 
-static inline struct canary_lane *canary_lane_of(struct rt_list *node) {
-    return rt_container_of(node, struct canary_lane, link);
+static inline struct canary_probe *canary_probe_of(struct rt_list *node) {
+    return rt_container_of(node, struct canary_probe, link);
 }
 static inline struct canary_broker *canary_broker_of(struct rt_list *node) {
     return rt_container_of(node, struct canary_broker, link);

@@ -17,7 +17,7 @@ static struct canary_broker *broker_add(struct canary *canary, const char *id) {
                           sizeof(bounds_s) / sizeof(bounds_s[0]), 1e9);
     rt_gauge_register(&broker->silence, metrics, "geminga_canary_silence_seconds",
                       "Time since a new message came, for the broker's slowest topic", labels);
-    rt_gauge_register(&broker->lanes, metrics, "geminga_canary_topics",
+    rt_gauge_register(&broker->probes, metrics, "geminga_canary_topics",
                       "Topics of the canary that the broker owns", labels);
     rt_list_push_back(&canary->brokers, &broker->link);
     rt_buf_fini(&text);
@@ -25,13 +25,13 @@ static struct canary_broker *broker_add(struct canary *canary, const char *id) {
 }
 
 static void broker_remove(struct canary *canary, struct canary_broker *broker) {
-    rt_list_each (node, &canary->lanes) {
-        struct canary_lane *lane = canary_lane_of(node);
-        if (lane->broker == broker) lane->broker = canary_broker_unknown(canary);
+    rt_list_each (node, &canary->probes) {
+        struct canary_probe *probe = canary_probe_of(node);
+        if (probe->broker == broker) probe->broker = canary_broker_unknown(canary);
     }
     rt_metric_unregister(&broker->latency.metric);
     rt_metric_unregister(&broker->silence.metric);
-    rt_metric_unregister(&broker->lanes.metric);
+    rt_metric_unregister(&broker->probes.metric);
     rt_list_remove(&broker->link);
     rt_free(broker->id);
     rt_free(broker);
@@ -78,26 +78,26 @@ unsigned canary_brokers_sweep(struct canary *canary) {
     return count;
 }
 
-unsigned canary_broker_lanes(const struct canary *canary, const struct canary_broker *broker) {
+unsigned canary_broker_probes(const struct canary *canary, const struct canary_broker *broker) {
     unsigned count = 0;
-    rt_list_each (node, &canary->lanes) count += canary_lane_of(node)->broker == broker;
+    rt_list_each (node, &canary->probes) count += canary_probe_of(node)->broker == broker;
     return count;
 }
 
-// A broker without a lane is silent since it had one.
+// A broker without a probe is silent since it had one.
 void canary_brokers_measure(struct canary *canary) {
     uint64_t now_ns = rt_loop_now(canary->run.loop);
     rt_list_each (node, &canary->brokers) {
         struct canary_broker *broker = canary_broker_of(node);
-        unsigned lanes = canary_broker_lanes(canary, broker);
-        if (lanes || broker == canary_broker_unknown(canary)) broker->covered_ns = now_ns;
+        unsigned probes = canary_broker_probes(canary, broker);
+        if (probes || broker == canary_broker_unknown(canary)) broker->covered_ns = now_ns;
         uint64_t since_ns = broker->covered_ns;
-        rt_list_each (each, &canary->lanes) {
-            const struct canary_lane *lane = canary_lane_of(each);
-            if (lane->broker == broker && lane->received_ns < since_ns)
-                since_ns = lane->received_ns;
+        rt_list_each (each, &canary->probes) {
+            const struct canary_probe *probe = canary_probe_of(each);
+            if (probe->broker == broker && probe->received_ns < since_ns)
+                since_ns = probe->received_ns;
         }
         rt_gauge_set(&broker->silence, (int64_t)((now_ns - since_ns) / RT_NS_PER_S));
-        rt_gauge_set(&broker->lanes, lanes);
+        rt_gauge_set(&broker->probes, probes);
     }
 }

@@ -124,7 +124,7 @@ static void check_end(struct canary_checks *self, uint64_t pause_ms) {
     if (canary->run.is_stopping) return;
     if (!self->has_failed) canary->checked_ns = rt_loop_now(canary->run.loop);
     self->has_succeeded |= !self->has_failed;
-    rt_list_each (node, &canary->lanes) canary_lane_connect(canary_lane_of(node));
+    rt_list_each (node, &canary->probes) canary_probe_connect(canary_probe_of(node));
     rt_timer_after(&self->timer, pause_ms * RT_NS_PER_MS);
 }
 
@@ -132,7 +132,7 @@ static void check_over(struct canary_checks *self) {
     check_end(self, self->canary->config->check_ms);
 }
 
-// A cluster that moves the lanes away again is asked only once in each interval.
+// A cluster that moves the probes away again is asked only once in each interval.
 static void on_moved(struct canary_checks *self, int status, const char *body) {
     if (is_success(self, status, body) && self->moves++ < self->broker_count)
         return check_end(self, AFTER_MOVE_MS);
@@ -162,21 +162,21 @@ static void on_spare_bundle(struct canary_checks *self, int status, const char *
 
 // The broker is drawn by lot, so that one that takes no bundle does not keep the others waiting.
 // The bundle is asked for again, since it may have been split.
-static void lane_move(struct canary_checks *self) {
+static void probe_move(struct canary_checks *self) {
     struct canary *canary = self->canary;
     unsigned uncovered = 0;
     rt_list_each (node, &canary->brokers) {
         struct canary_broker *broker = canary_broker_of(node);
-        if (broker != canary_broker_unknown(canary) && !canary_broker_lanes(canary, broker) &&
+        if (broker != canary_broker_unknown(canary) && !canary_broker_probes(canary, broker) &&
             !rt_random_below(rt_loop_random(canary->run.loop), ++uncovered))
             self->destination = broker;
     }
     if (!uncovered) self->moves = 0;
-    rt_list_each (node, &canary->lanes) {
-        const struct canary_lane *lane = canary_lane_of(node);
-        if (uncovered && lane->broker != canary_broker_unknown(canary) &&
-            canary_broker_lanes(canary, lane->broker) > 1)
-            return look_up(self, on_spare_bundle, lane->number, "/bundle");
+    rt_list_each (node, &canary->probes) {
+        const struct canary_probe *probe = canary_probe_of(node);
+        if (uncovered && probe->broker != canary_broker_unknown(canary) &&
+            canary_broker_probes(canary, probe->broker) > 1)
+            return look_up(self, on_spare_bundle, probe->number, "/bundle");
     }
     check_over(self);
 }
@@ -198,27 +198,27 @@ static struct canary_broker *owner_find(const struct canary *canary, const char 
 static void owner_ask(struct canary_checks *self, struct rt_list *node);
 
 static void on_owner(struct canary_checks *self, int status, const char *body) {
-    if (is_success(self, status, body)) self->lane->broker = owner_find(self->canary, body);
-    if (!self->canary->run.is_stopping) owner_ask(self, self->lane->link.next);
+    if (is_success(self, status, body)) self->probe->broker = owner_find(self->canary, body);
+    if (!self->canary->run.is_stopping) owner_ask(self, self->probe->link.next);
 }
 
 static void owner_ask(struct canary_checks *self, struct rt_list *node) {
-    if (node == &self->canary->lanes) return lane_move(self);
-    self->lane = canary_lane_of(node);
-    look_up(self, on_owner, self->lane->number, "");
+    if (node == &self->canary->probes) return probe_move(self);
+    self->probe = canary_probe_of(node);
+    look_up(self, on_owner, self->probe->number, "");
 }
 
-static void lanes_extend(struct canary_checks *self);
+static void probes_extend(struct canary_checks *self);
 
 // With automatic creation the topic could get partitions, which would lie in other bundles.
 static void on_topic(struct canary_checks *self, int status, const char *body) {
     if (status != 409 && !is_success(self, status, body)) {
-        canary_lane_free(self->lane);
+        canary_probe_free(self->probe);
         return check_over(self);
     }
     self->candidate++;
-    self->lane_count++;
-    lanes_extend(self);
+    self->probe_count++;
+    probes_extend(self);
 }
 
 static void on_candidate(struct canary_checks *self, int status, const char *body) {
@@ -226,24 +226,24 @@ static void on_candidate(struct canary_checks *self, int status, const char *bod
     char bundle[32];
     if (!is_success(self, status, body) || !bundle_read(self, body, bundle))
         return check_over(self);
-    rt_list_each (node, &canary->lanes) {
-        if (strcmp(canary_lane_of(node)->bundle, bundle) != 0) continue;
+    rt_list_each (node, &canary->probes) {
+        if (strcmp(canary_probe_of(node)->bundle, bundle) != 0) continue;
         self->candidate++;
         self->misses++;
-        return lanes_extend(self);
+        return probes_extend(self);
     }
-    canary_lane_add(canary, self->candidate, bundle);
-    self->lane = canary_lane_of(canary->lanes.prev);
+    canary_probe_add(canary, self->candidate, bundle);
+    self->probe = canary_probe_of(canary->probes.prev);
     ask(self, on_topic, "PUT", "", "/admin/v2/persistent/%s/canary-%u", canary->config->space,
         self->candidate);
 }
 
-static void lanes_extend(struct canary_checks *self) {
-    if (self->lane_count < self->broker_count && self->misses < MISSES_MAX)
+static void probes_extend(struct canary_checks *self) {
+    if (self->probe_count < self->broker_count && self->misses < MISSES_MAX)
         return look_up(self, on_candidate, self->candidate, "/bundle");
-    if (self->lane_count < self->broker_count)
+    if (self->probe_count < self->broker_count)
         failure_note(self, "the namespace has fewer bundles than the cluster has brokers");
-    owner_ask(self, self->canary->lanes.next);
+    owner_ask(self, self->canary->probes.next);
 }
 
 static void on_brokers(struct canary_checks *self, int status, const char *body) {
@@ -260,7 +260,7 @@ static void on_brokers(struct canary_checks *self, int status, const char *body)
         return check_over(self);
     }
     self->broker_count = canary_brokers_sweep(self->canary);
-    lanes_extend(self);
+    probes_extend(self);
 }
 
 static void on_created(struct canary_checks *self, int status, const char *body) {

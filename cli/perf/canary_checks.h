@@ -1,6 +1,6 @@
 // The canary's regular check over the admin API, one request after the other. It creates the
-// namespace, lists the brokers, adds lanes until there is one for each broker, looks up their
-// owners, and moves one spare lane to a broker that has none.
+// namespace, lists the brokers, adds probes until there is one for each broker, looks up their
+// owners, and moves one spare probe to a broker that has none.
 //
 // Loop: that of the run.
 #ifndef GEMINGA_CLI_PERF_CANARY_CHECKS_H
@@ -24,10 +24,10 @@ struct canary_checks {
 
     bool has_failed;     // in this check
     bool has_succeeded;  // in any check
-    unsigned broker_count, lane_count;
-    unsigned candidate;  // the number of the next topic that may become a lane
-    unsigned misses;     // candidates of this check whose bundle has a lane
-    struct canary_lane *lane;
+    unsigned broker_count, probe_count;
+    unsigned candidate;  // the number of the next topic that may become a probe
+    unsigned misses;     // candidates of this check whose bundle has a probe
+    struct canary_probe *probe;
     struct canary_broker *destination;
     unsigned moves;
 };

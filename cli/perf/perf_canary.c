@@ -86,7 +86,7 @@ static const struct rt_http_route routes[] = {
 static void on_send(struct rt_timer *timer) {
     struct canary *canary = &rt_container_of(timer, struct process, send)->canary;
     rt_timer_after(timer, RT_NS_PER_S / (uint64_t)canary->config->rate);
-    rt_list_each (node, &canary->lanes) canary_lane_send(canary_lane_of(node));
+    rt_list_each (node, &canary->probes) canary_probe_send(canary_probe_of(node));
 }
 
 static void on_measure(struct rt_timer *timer) {
@@ -102,8 +102,8 @@ static void on_measure(struct rt_timer *timer) {
 // A run in which no message came has shown nothing, and fails.
 static void totals_print(struct canary *canary) {
     uint64_t sums[CANARY_COUNTERS] = {0};
-    rt_list_each (node, &canary->lanes) {
-        for (unsigned i = 0; i < CANARY_COUNTERS; i++) sums[i] += canary_lane_of(node)->totals[i];
+    rt_list_each (node, &canary->probes) {
+        for (unsigned i = 0; i < CANARY_COUNTERS; i++) sums[i] += canary_probe_of(node)->totals[i];
     }
     printf("stored=%" PRIu64 " received=%" PRIu64 " gaps=%" PRIu64 " copies=%" PRIu64
            " redeliveries=%" PRIu64 " send_errors=%" PRIu64 "\n",
@@ -116,7 +116,8 @@ static void on_released(struct canary *canary) {
     struct process *self = rt_container_of(canary, struct process, canary);
     if (canary->holds) return;
     totals_print(canary);
-    while (!rt_list_is_empty(&canary->lanes)) canary_lane_free(canary_lane_of(canary->lanes.next));
+    while (!rt_list_is_empty(&canary->probes))
+        canary_probe_free(canary_probe_of(canary->probes.next));
     canary_brokers_fini(canary);
     rt_metric_unregister(&self->check_age.metric);
     pulsar_run_end(&canary->run, canary->status);
@@ -134,7 +135,7 @@ static void on_stop(struct pulsar_run *run) {
     rt_timer_cancel(&self->measure);
     rt_timer_cancel(&self->end);
     canary_checks_stop(&self->checks);
-    rt_list_each (node, &self->canary.lanes) canary_lane_close(canary_lane_of(node));
+    rt_list_each (node, &self->canary.probes) canary_probe_close(canary_probe_of(node));
     self->closing.closed = on_http_closed;
     rt_http_server_close(self->http, &self->closing);
 }
@@ -173,7 +174,7 @@ static void on_start(struct pulsar_run *run) {
     canary->holds = 1;  // the HTTP server
     canary->checked_ns = rt_loop_now(run->loop);
     rt_machine_entropy(run->machine, &canary->id, sizeof(canary->id));
-    rt_list_init(&canary->lanes);
+    rt_list_init(&canary->probes);
     canary_brokers_init(canary);
     rt_gauge_register(&self->check_age, run->machine->metrics, "geminga_canary_check_age_seconds",
                       "Time since the brokers and the owners of the topics were all found", "");

@@ -5,7 +5,7 @@
 
 #include "cli/messages/message_print.h"
 #include "cli/perf/perf_check.h"
-#include "cli/perf/perf_figures.h"
+#include "cli/perf/perf_stats.h"
 #include "cli/perf/perf_topics.h"
 #include "cli/shared/pulsar_run.h"
 
@@ -184,7 +184,7 @@ struct load {
     struct sink *sinks;
     struct perf_check *checks;
     size_t sink_count, open_count, closed_count;
-    struct perf_figures figures;
+    struct perf_stats stats;
     struct rt_timer tick, end;
     uint64_t taken, started_ns;
     int status;
@@ -195,7 +195,7 @@ static void finish(struct load *load) {
     load->is_closing = true;
     rt_timer_cancel(&load->tick);
     rt_timer_cancel(&load->end);
-    perf_end(&load->figures);
+    perf_end(&load->stats);
     for (size_t i = 0; i < load->sink_count; i++)
         client_consumer_close(load->sinks[i].consumer, &load->sinks[i].closed);
 }
@@ -204,7 +204,7 @@ static void closed_run(struct rt_task *task) {
     struct load *load = rt_container_of(task, struct sink, closed)->load;
     const char *histogram = load->config->histogram;
     if (++load->closed_count < load->sink_count) return;
-    if (histogram[0] && load->figures.loop && !perf_histogram_write(&load->figures, histogram)) {
+    if (histogram[0] && load->stats.loop && !perf_histogram_write(&load->stats, histogram)) {
         pulsar_complain(load->name, "%s cannot be written", histogram);
         load->status = CLI_FAILED;
     }
@@ -232,7 +232,7 @@ static void check_sequence(struct sink *sink, const struct client_message *messa
         load->is_reader ? PROTO_PULSAR_SUB_EXCLUSIVE
                         : (enum proto_pulsar_subscription_type)load->config->type;
     if (perf_check(sink->check, type, message)) return;
-    perf_failed(&load->figures);
+    perf_failed(&load->stats);
     load->status = CLI_FAILED;
 }
 
@@ -246,7 +246,7 @@ static void take_from(struct sink *sink) {
         uint64_t sent_ms = message->publish_time_ms;
         load->taken++;
         if (load->config->checks_sequence) check_sequence(sink, message);
-        perf_count(&load->figures, message->data.size,
+        perf_count(&load->stats, message->data.size,
                    now_ms > sent_ms ? (now_ms - sent_ms) * RT_NS_PER_MS : 0);
         if (!load->is_reader) client_consumer_ack(sink->consumer, &message->id);
     }
@@ -255,7 +255,7 @@ static void take_from(struct sink *sink) {
 
 static void on_arrived(struct client_consumer_owner *owner) {
     struct sink *sink = rt_container_of(owner, struct sink, owner);
-    if (sink->load->figures.loop) take_from(sink);
+    if (sink->load->stats.loop) take_from(sink);
 }
 
 static void on_tick(struct rt_timer *timer) {
@@ -276,7 +276,7 @@ static void on_opened(struct client_consumer_owner *owner, client_result result,
     }
     if (++load->open_count < load->sink_count) return;
     load->started_ns = rt_loop_clock(load->run.loop);
-    perf_begin(&load->figures, load->run.loop, config->report_s, 0);
+    perf_begin(&load->stats, load->run.loop, config->report_s, 0);
     if (config->duration_s) rt_timer_after(&load->end, config->duration_s * RT_NS_PER_S);
     rt_timer_after(&load->tick, TICK_MS * RT_NS_PER_MS);
 }
@@ -366,9 +366,9 @@ static int load_run(struct load *load, const char *const *topics, size_t topic_c
     load->sink_count = (size_t)config->topics * for_topic;
     load->sinks = rt_alloc_zero(load->sink_count, sizeof(load->sinks[0]));
     load->checks = rt_alloc_zero(load->sink_count, sizeof(load->checks[0]));
-    load->figures.verb = load->is_reader ? "read" : "received";
-    load->figures.records = load->figures.verb;
-    load->figures.json = config->json;
+    load->stats.verb = load->is_reader ? "read" : "received";
+    load->stats.records = load->stats.verb;
+    load->stats.json = config->json;
     load->run.start = on_start;
     load->run.stop = on_stop;
     return pulsar_run(&load->run, load->name, &config->access);

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_CLI_PERF_PERF_LOAD_H
 #define GEMINGA_CLI_PERF_PERF_LOAD_H
 
-#include "cli/perf/perf_figures.h"
+#include "cli/perf/perf_stats.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/latch.h"
 

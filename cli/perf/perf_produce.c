@@ -1,8 +1,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/perf/perf_figures.h"
 #include "cli/perf/perf_payloads.h"
+#include "cli/perf/perf_stats.h"
 #include "cli/perf/perf_topics.h"
 #include "cli/perf/perf_transactions.h"
 #include "cli/shared/pulsar_run.h"
@@ -221,7 +221,7 @@ struct load {
     size_t body_count;
     struct source *sources;
     size_t source_count, open_count, closed_count, next;
-    struct perf_figures figures;
+    struct perf_stats stats;
     struct rt_list idle;  // free `struct sending`, for reuse
     struct rt_timer tick, end;
     uint64_t sent, ended, started_ns;
@@ -242,7 +242,7 @@ static void finish(struct load *load) {
     load->is_closing = true;
     rt_timer_cancel(&load->tick);
     rt_timer_cancel(&load->end);
-    perf_end(&load->figures);
+    perf_end(&load->stats);
     if (load->txns.client)
         perf_txns_close(&load->txns);
     else
@@ -274,7 +274,7 @@ static void closed_run(struct rt_task *task) {
     struct load *load = rt_container_of(task, struct source, closed)->load;
     const char *histogram = load->config->histogram;
     if (++load->closed_count < load->source_count) return;
-    if (histogram[0] && load->figures.loop && !perf_histogram_write(&load->figures, histogram)) {
+    if (histogram[0] && load->stats.loop && !perf_histogram_write(&load->stats, histogram)) {
         pulsar_complain("perf produce", "%s cannot be written", histogram);
         load->status = CLI_FAILED;
     }
@@ -300,9 +300,9 @@ static void sent(struct client_send *send, client_result result, const struct cl
     if (load->is_closing) return;
     load->ended++;
     if (!result) {
-        perf_count(&load->figures, sending->size, rt_loop_clock(load->run.loop) - sending->sent_ns);
+        perf_count(&load->stats, sending->size, rt_loop_clock(load->run.loop) - sending->sent_ns);
     } else {
-        perf_failed(&load->figures);
+        perf_failed(&load->stats);
         load->status = CLI_FAILED;
         if (load->config->exits_on_failure) {
             pulsar_complain("perf produce", "%s: %s", client_result_name(result),
@@ -424,7 +424,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     }
     if (++load->open_count < load->source_count) return;
     load->started_ns = rt_loop_clock(load->run.loop);
-    perf_begin(&load->figures, load->run.loop, config->report_s, config->warmup_s);
+    perf_begin(&load->stats, load->run.loop, config->report_s, config->warmup_s);
     load->txns = (struct perf_txns){.ready = on_txns_ready,
                                     .prepare = on_txn_begun,
                                     .broken = on_txns_broken,
@@ -519,10 +519,10 @@ static int load_run(struct load *load, const char *const *topics, size_t topic_c
     load->source_count = (size_t)config->topics * (size_t)config->producers;
     load->sources = rt_alloc_zero(load->source_count, sizeof(load->sources[0]));
     rt_list_init(&load->idle);
-    load->figures.verb = "produced";
-    load->figures.records = "sent";
-    load->figures.json = config->json;
-    load->figures.counts_failures = true;
+    load->stats.verb = "produced";
+    load->stats.records = "sent";
+    load->stats.json = config->json;
+    load->stats.counts_failures = true;
     load->run.start = on_start;
     load->run.stop = on_stop;
     return pulsar_run(&load->run, "perf produce", &config->access);

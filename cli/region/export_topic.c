@@ -118,8 +118,8 @@ static void messages_write(struct topic *self, enum export_kind kind) {
 
 static void entry_write(struct topic *self, struct rt_bytes entry,
                         const struct broker_entry_facts *facts) {
-    const struct broker_pulsar_wishes wishes = {.size_max = CLIENT_BODY_MAX,
-                                                .partition = rt_bytes_of(self->name)};
+    const struct broker_pulsar_options options = {.size_max = CLIENT_BODY_MAX,
+                                                  .partition = rt_bytes_of(self->name)};
     const json_t *outcome =
         facts->has_txn ? note_find(self->outcomes, RT_BYTES(&facts->txn, sizeof(facts->txn)))
                        : NULL;
@@ -128,7 +128,7 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
     if (facts->needs_conversion) {
         rt_buf_clear(&self->converted);
         if (!proto_pulsar_entry_is_intact(&facts->parts) ||
-            broker_form_to_pulsar(&self->scratch, &facts->parts, &wishes, &self->converted))
+            broker_form_to_pulsar(&self->scratch, &facts->parts, &options, &self->converted))
             return entry_gap(self, "its Kafka batch is damaged");
         entry = rt_buf_bytes(&self->converted);
     }
@@ -236,7 +236,7 @@ uint64_t export_topic(struct export *export, const char *topic, const char *mana
     struct topic self = {.export = export,
                          .name = topic,
                          .managed = managed,
-                         .plain_kind = broker_name_is_companion(&name)   ? EXPORT_UNCOMMITTED
+                         .plain_kind = broker_name_is_staging(&name)     ? EXPORT_UNCOMMITTED
                                        : broker_name_holds_delays(&name) ? EXPORT_DELAYED
                                                                          : EXPORT_MESSAGES,
                          .outcomes = json_object(),

@@ -11,7 +11,7 @@
 
 static const char command_name[] = "status";
 
-enum { PATIENCE_S = 20 };  // for each request, unless --request-timeout is given
+enum { TIMEOUT_S = 20 };  // for each request, unless --request-timeout is given
 
 struct status_config {
     struct admin_access access;
@@ -126,7 +126,7 @@ static int run_status(const struct cli_call *call) {
     int status = pulsar_config_load(call, command_name, &ADMIN_URL_FLAG, 1, &config, NULL, NULL);
     if (status) return status;
     rt_config_defaults(&table, &defaults);
-    if (config.access.timeout_s == defaults.access.timeout_s) config.access.timeout_s = PATIENCE_S;
+    if (config.access.timeout_s == defaults.access.timeout_s) config.access.timeout_s = TIMEOUT_S;
     status = admin_session_open(&session, command_name, &config.access);
     if (!status) {
         status = status_show(&session, &config);

@@ -32,7 +32,7 @@ static void round_relay(struct admin_session *session, struct health_survey *sur
     if (survey->pause_ms) cli_pause_now(session->machine, survey->pause_ms);
     for (size_t i = 0; i < survey->count; i++)
         asked[i].path = relayed_path(&survey->questions[i], &arena);
-    admin_get_all(session, asked, survey->count, HEALTH_PATIENCE_MS + 1000);
+    admin_get_all(session, asked, survey->count, HEALTH_TIMEOUT_MS + 1000);
     for (size_t i = 0; i < survey->count; i++) {
         // A relay that has failed answers with 503.
         const bool is_silent = survey->questions[i].broker && asked[i].status == 503;

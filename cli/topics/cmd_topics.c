@@ -70,9 +70,9 @@ static json_t *row_of(const json_t *topic) {
     view_add(out, "groupCount", (json_int_t)json_object_size(groups));
     json_decref(groups);
     if (survey_topic_is_known(topic)) return out;
-    static const char *const figures[] = {"bytes",  "bookieBytes", "bucketBytes", "msgRateIn",
-                                          "heldBy", "groupCount",  NULL};
-    for (size_t i = 0; figures[i]; i++) json_object_set(out, figures[i], json_null());
+    static const char *const stats[] = {"bytes",  "bookieBytes", "bucketBytes", "msgRateIn",
+                                        "heldBy", "groupCount",  NULL};
+    for (size_t i = 0; stats[i]; i++) json_object_set(out, stats[i], json_null());
     return out;
 }
 
@@ -167,11 +167,11 @@ static int topics_list(struct view *view) {
 
 // Each partition has a row like that of a topic, in the order of their numbers.
 static json_t *partitions_of(const json_t *topic) {
-    json_t *rows = json_array(), *figures;
+    json_t *rows = json_array(), *stats;
     const char *part;
     if (!json_is_true(json_object_get(topic, "isPartitioned"))) return rows;
-    json_object_foreach(json_object_get(topic, "parts"), part, figures) {
-        json_t *alone = json_pack("{s:s, s:{s:O}}", "topic", part, "parts", part, figures);
+    json_object_foreach(json_object_get(topic, "parts"), part, stats) {
+        json_t *alone = json_pack("{s:s, s:{s:O}}", "topic", part, "parts", part, stats);
         json_t *row = row_of(alone);
         view_add(row, "order", -(json_int_t)strlen(part));
         json_array_append_new(rows, row);

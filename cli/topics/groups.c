@@ -176,7 +176,7 @@ static void lag_add(json_t *group, const json_t *cursor) {
     view_add(group, "lag", view_number(cursor, "lag"));
 }
 
-// `doubts` has the topics that lack figures, and their namespaces.
+// `doubts` has the topics that lack statistics, and their namespaces.
 static void group_sum_up(json_t *group, const json_t *doubts) {
     const json_t *cursors = json_object_get(group, "cursors");
     const enum group_kind kind = group_kind_of(group);

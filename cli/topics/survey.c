@@ -111,7 +111,7 @@ bool survey_list(struct view *view, struct survey *survey) {
     return is_reached;
 }
 
-// FIGURES
+// STATISTICS
 
 static const char *page_path(struct view *view, const struct survey *survey, const char *broker,
                              const char *after) {
@@ -173,7 +173,7 @@ static void brokers_ask(struct view *view, struct survey *survey, const json_t *
     }
 }
 
-// Returns the full names of the partitions that have no figures.
+// Returns the full names of the partitions that have no statistics.
 static json_t *missing_parts(const struct survey *survey) {
     json_t *missing = json_array(), *topic, *row;
     const char *full, *part;

@@ -1,4 +1,4 @@
-// The topics of a cluster or a namespace, or one topic, with the figures of each partition.
+// The topics of a cluster or a namespace, or one topic, with the statistics of each partition.
 #ifndef GEMINGA_CLI_TOPICS_SURVEY_H
 #define GEMINGA_CLI_TOPICS_SURVEY_H
 
@@ -15,7 +15,7 @@ struct survey {
 };
 
 // These return false after printing an error, and note in the view what is unknown. The first
-// leaves all figures out. survey_fini() follows in any case.
+// leaves all statistics out. survey_fini() follows in any case.
 bool survey_list(struct view *view, struct survey *survey);
 bool survey_take(struct view *view, struct survey *survey);
 void survey_fini(struct survey *survey);

@@ -10,7 +10,7 @@
 
 enum { NOT_GIVEN = -2, UNLIMITED = -1, MIB = 1 << 20, MINUTE_S = 60 };
 
-struct wish {
+struct request {
     const char *full, *path;
     int64_t partitions, retention_s, retention_bytes, ttl_s;  // or NOT_GIVEN
     json_t *properties;
@@ -63,32 +63,32 @@ static bool configs_read(struct view *view, json_t *properties) {
     return false;
 }
 
-static bool wish_read(struct view *view, struct wish *wish) {
+static bool request_read(struct view *view, struct request *request) {
     const struct view_flags *flags = &view->flags;
     const char *count = flags->partitions;
-    *wish = (struct wish){.full = view_topic_full(view, view->words[0]),
-                          .partitions = count[0] ? strtoll(count, NULL, 10) : NOT_GIVEN,
-                          .properties = json_object()};
-    if (!wish->full) return false;
-    wish->path = view_topic_path(view, wish->full);
-    if (count[strspn(count, "0123456789")] || wish->partitions > INT32_MAX)
+    *request = (struct request){.full = view_topic_full(view, view->words[0]),
+                                .partitions = count[0] ? strtoll(count, NULL, 10) : NOT_GIVEN,
+                                .properties = json_object()};
+    if (!request->full) return false;
+    request->path = view_topic_path(view, request->full);
+    if (count[strspn(count, "0123456789")] || request->partitions > INT32_MAX)
         return refuse(view, "--partitions", count, "a number");
-    if (!limit_read(view, "--retention", flags->retention, false, &wish->retention_s) ||
+    if (!limit_read(view, "--retention", flags->retention, false, &request->retention_s) ||
         !limit_read(view, "--retention-size", flags->retention_size, true,
-                    &wish->retention_bytes) ||
-        !limit_read(view, "--ttl", flags->ttl, false, &wish->ttl_s))
+                    &request->retention_bytes) ||
+        !limit_read(view, "--ttl", flags->ttl, false, &request->ttl_s))
         return false;
-    if (!wish->ttl_s) return refuse(view, "--ttl", flags->ttl, "a second or more, or unlimited");
-    if (wish->retention_s != NOT_GIVEN && wish->retention_bytes != NOT_GIVEN &&
-        !wish->retention_s != !wish->retention_bytes)
+    if (!request->ttl_s) return refuse(view, "--ttl", flags->ttl, "a second or more, or unlimited");
+    if (request->retention_s != NOT_GIVEN && request->retention_bytes != NOT_GIVEN &&
+        !request->retention_s != !request->retention_bytes)
         return refuse(view, "the retention", "0", "possible for only one of its two limits");
-    return configs_read(view, wish->properties);
+    return configs_read(view, request->properties);
 }
 
 // CREATING AND CHANGING
 
-static const char *path_of(struct view *view, const struct wish *wish, const char *last) {
-    return rt_arena_print(&view->arena, "%s/%s", wish->path, last);
+static const char *path_of(struct view *view, const struct request *request, const char *last) {
+    return rt_arena_print(&view->arena, "%s/%s", request->path, last);
 }
 
 // A limit that is not given stays as it applies now. Where nothing is retained, there is none.
@@ -97,25 +97,27 @@ static json_int_t limit_choose(int64_t wanted, int64_t unit, int64_t other, json
     return wanted == UNLIMITED ? UNLIMITED : (wanted + unit - 1) / unit;
 }
 
-static bool retention_set(struct view *view, const struct wish *wish) {
-    if (wish->retention_s == NOT_GIVEN && wish->retention_bytes == NOT_GIVEN) return true;
-    json_t *now = view_ask(view, "GET", path_of(view, wish, "retention?applied=true"), NULL);
+static bool retention_set(struct view *view, const struct request *request) {
+    if (request->retention_s == NOT_GIVEN && request->retention_bytes == NOT_GIVEN) return true;
+    json_t *now = view_ask(view, "GET", path_of(view, request, "retention?applied=true"), NULL);
     if (!now) return false;
-    json_t *policy = json_pack("{s:I, s:I}", "retentionTimeInMinutes",
-                               limit_choose(wish->retention_s, MINUTE_S, wish->retention_bytes,
-                                            view_number(now, "retentionTimeInMinutes")),
-                               "retentionSizeInMB",
-                               limit_choose(wish->retention_bytes, MIB, wish->retention_s,
-                                            view_number(now, "retentionSizeInMB")));
+    json_t *policy =
+        json_pack("{s:I, s:I}", "retentionTimeInMinutes",
+                  limit_choose(request->retention_s, MINUTE_S, request->retention_bytes,
+                               view_number(now, "retentionTimeInMinutes")),
+                  "retentionSizeInMB",
+                  limit_choose(request->retention_bytes, MIB, request->retention_s,
+                               view_number(now, "retentionSizeInMB")));
     json_decref(now);
-    return view_change(view, "POST", path_of(view, wish, "retention"), policy);
+    return view_change(view, "POST", path_of(view, request, "retention"), policy);
 }
 
-static bool policies_set(struct view *view, const struct wish *wish) {
+static bool policies_set(struct view *view, const struct request *request) {
     const char *ttl = rt_arena_print(&view->arena, "messageTTL?messageTTL=%lld",
-                                     (long long)(wish->ttl_s > 0 ? wish->ttl_s : 0));
-    return retention_set(view, wish) &&
-           (wish->ttl_s == NOT_GIVEN || view_change(view, "POST", path_of(view, wish, ttl), NULL));
+                                     (long long)(request->ttl_s > 0 ? request->ttl_s : 0));
+    return retention_set(view, request) &&
+           (request->ttl_s == NOT_GIVEN ||
+            view_change(view, "POST", path_of(view, request, ttl), NULL));
 }
 
 static int done(struct view *view, const char *word, const char *full) {
@@ -126,15 +128,15 @@ static int done(struct view *view, const char *word, const char *full) {
     return CLI_OK;
 }
 
-static int wish_create(struct view *view, const struct wish *wish) {
+static int request_create(struct view *view, const struct request *request) {
     const bool is_created =
-        wish->partitions > 0
-            ? view_change(view, "PUT", path_of(view, wish, "partitions"),
-                          json_pack("{s:I, s:O}", "partitions", (json_int_t)wish->partitions,
-                                    "properties", wish->properties))
-            : view_change(view, "PUT", wish->path, json_incref(wish->properties));
+        request->partitions > 0
+            ? view_change(view, "PUT", path_of(view, request, "partitions"),
+                          json_pack("{s:I, s:O}", "partitions", (json_int_t)request->partitions,
+                                    "properties", request->properties))
+            : view_change(view, "PUT", request->path, json_incref(request->properties));
     if (!is_created) return CLI_FAILED;
-    if (policies_set(view, wish)) return done(view, "created", wish->full);
+    if (policies_set(view, request)) return done(view, "created", request->full);
     pulsar_complain(view->session.command,
                     "the topic was created, but lacks a setting; 'geminga topics set' adds it");
     return CLI_FAILED;
@@ -159,45 +161,47 @@ static json_int_t partitions_ask(struct view *view, const char *full) {
     return -1;
 }
 
-static int wish_set(struct view *view, const struct wish *wish) {
-    const bool has_configs = json_object_size(wish->properties) > 0;
-    if (!has_configs && wish->partitions == NOT_GIVEN && wish->retention_s == NOT_GIVEN &&
-        wish->retention_bytes == NOT_GIVEN && wish->ttl_s == NOT_GIVEN) {
+static int request_set(struct view *view, const struct request *request) {
+    const bool has_configs = json_object_size(request->properties) > 0;
+    if (!has_configs && request->partitions == NOT_GIVEN && request->retention_s == NOT_GIVEN &&
+        request->retention_bytes == NOT_GIVEN && request->ttl_s == NOT_GIVEN) {
         pulsar_complain(view->session.command,
                         "give --partitions, --retention, --retention-size, --ttl or --config");
         return CLI_USAGE;
     }
-    const json_int_t now = partitions_ask(view, wish->full);
-    const bool grows = wish->partitions != NOT_GIVEN && wish->partitions != now;
+    const json_int_t now = partitions_ask(view, request->full);
+    const bool grows = request->partitions != NOT_GIVEN && request->partitions != now;
     if (now < 0) return CLI_FAILED;
-    if (grows && (!now || wish->partitions < now)) {
+    if (grows && (!now || request->partitions < now)) {
         pulsar_complain(view->session.command, "%s",
                         now ? "the number of partitions can only rise"
                             : "a topic without partitions cannot get any");
         return CLI_FAILED;
     }
     // Partitions come last, because they cannot be taken back.
-    const bool is_set = (!has_configs || view_change(view, "PUT", path_of(view, wish, "properties"),
-                                                     json_incref(wish->properties))) &&
-                        policies_set(view, wish) &&
-                        (!grows || view_change(view, "POST", path_of(view, wish, "partitions"),
-                                               json_integer(wish->partitions)));
-    return is_set ? done(view, "changed", wish->full) : CLI_FAILED;
+    const bool is_set =
+        (!has_configs || view_change(view, "PUT", path_of(view, request, "properties"),
+                                     json_incref(request->properties))) &&
+        policies_set(view, request) &&
+        (!grows || view_change(view, "POST", path_of(view, request, "partitions"),
+                               json_integer(request->partitions)));
+    return is_set ? done(view, "changed", request->full) : CLI_FAILED;
 }
 
-static int wish_run(struct view *view, int (*act)(struct view *view, const struct wish *wish)) {
-    struct wish wish;
-    const int status = wish_read(view, &wish) ? act(view, &wish) : CLI_USAGE;
-    json_decref(wish.properties);
+static int request_run(struct view *view,
+                       int (*act)(struct view *view, const struct request *request)) {
+    struct request request;
+    const int status = request_read(view, &request) ? act(view, &request) : CLI_USAGE;
+    json_decref(request.properties);
     return status;
 }
 
 static int topic_create(struct view *view) {
-    return wish_run(view, wish_create);
+    return request_run(view, request_create);
 }
 
 static int topic_set(struct view *view) {
-    return wish_run(view, wish_set);
+    return request_run(view, request_set);
 }
 
 // DELETING. `chosen` gets objects with `topic` and `isPartitioned`.
@@ -286,7 +290,7 @@ static int run_delete(const struct cli_call *call) {
     return view_run(call, "topics", 1, SIZE_MAX, topics_delete);
 }
 
-static const struct rt_option wish_options[] = {
+static const struct rt_option request_options[] = {
     VIEW_TEXT(
         "partitions", partitions,
         "-p: number of partitions, which can only rise. A topic without any cannot get some."),
@@ -307,20 +311,20 @@ static const struct rt_option delete_options[] = {
     VIEW_SPACE_OF_NAMES,
     VIEW_JSON,
     ADMIN_ACCESS_OPTIONS};
-static const struct rt_option_table wish_table = VIEW_TABLE(wish_options),
+static const struct rt_option_table request_table = VIEW_TABLE(request_options),
                                     delete_table = VIEW_TABLE(delete_options);
 
 const struct cli_command topics_command_create = {
     "create",        "Create a topic.",
     "TOPIC [FLAGS]", "Example:\n  geminga topics create orders -p 6 --retention 30d",
-    &wish_table,     .run = run_create};
+    &request_table,  .run = run_create};
 const struct cli_command topics_command_set = {
     "set",
     "Change the partitions, retention, time to live or configs of a topic.",
     "TOPIC FLAGS",
     "Settings without a flag stay as they are. Example:\n"
     "  geminga topics set prices --config cleanup.policy=compact",
-    &wish_table,
+    &request_table,
     .run = run_set};
 const struct cli_command topics_command_delete = {
     "delete",          "Delete topics with all their partitions, messages and subscriptions.",

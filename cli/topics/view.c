@@ -14,7 +14,7 @@
 
 #define DEFAULT_SPACE "public/default"
 
-enum { QUESTIONS_AT_ONCE = 32, PATIENCE_S = 10 };
+enum { QUESTIONS_AT_ONCE = 32, TIMEOUT_S = 10 };
 
 // RUNNING
 
@@ -161,7 +161,7 @@ void view_get_all(struct view *view, struct admin_question *questions, size_t co
     for (size_t at = 0; at < count; at += QUESTIONS_AT_ONCE)
         admin_get_all(&view->session, questions + at,
                       count - at < QUESTIONS_AT_ONCE ? count - at : QUESTIONS_AT_ONCE,
-                      1000 * (limit_s < PATIENCE_S ? limit_s : PATIENCE_S));
+                      1000 * (limit_s < TIMEOUT_S ? limit_s : TIMEOUT_S));
 }
 
 const char *view_failure(struct view *view, const struct admin_question *question) {

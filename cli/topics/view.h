@@ -75,12 +75,12 @@ const char *view_failure(struct view *view, const struct admin_question *questio
 json_t *view_ask(struct view *view, const char *method, const char *path, json_t *body);
 bool view_change(struct view *view, const char *method, const char *path, json_t *body);
 
-// OUTPUT. A figure is a number, null if it is unknown, or absent if there is none.
+// OUTPUT. A value is a number, null if it is unknown, or absent if there is none.
 
 static inline json_int_t view_number(const json_t *object, const char *key) {
     return json_integer_value(json_object_get(object, key));
 }
-// Adds to a figure. A sum that is unknown stays so.
+// Adds to a statistic. A sum that is unknown stays so.
 void view_add(json_t *object, const char *key, json_int_t number);
 const char *view_size_text(struct view *view, json_int_t bytes);
 // These return a cell for view_table_print(), or NULL for one that is empty.

@@ -1,4 +1,4 @@
-// Half messages are ordinary messages of a companion topic, so these calls need no loop of their
+// Half messages are ordinary messages of a staging topic, so these calls need no loop of their
 // own.
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@ enum { ID_MAX = 1024 };
 
 struct geminga_halves {
     geminga_client *client;
-    struct rt_buf companion;  // ends with a 0
+    struct rt_buf staging;  // ends with a 0
     // Half messages wait when too many are open. Verdicts must not wait behind them, and only a
     // verdict outside a batch learns whether it has lost.
     geminga_producer *messages, *verdicts;
@@ -29,7 +29,7 @@ static int id_check(const char *id, geminga_error *error) {
 static void halves_free(geminga_halves *halves) {
     if (halves->messages) (void)geminga_producer_close(halves->messages, NULL);
     if (halves->verdicts) (void)geminga_producer_close(halves->verdicts, NULL);
-    rt_buf_fini(&halves->companion);
+    rt_buf_fini(&halves->staging);
     rt_free(halves);
 }
 
@@ -45,12 +45,12 @@ geminga_halves *geminga_halves_open(geminga_client *client, const char *topic, c
     const char *slash = strrchr(topic, '/'), *local = slash ? slash + 1 : topic;
     geminga_halves *halves = RT_NEW(geminga_halves);
     halves->client = client;
-    rt_buf_print(&halves->companion, "%.*s__half.%s.%s%c", (int)(local - topic), topic, group,
-                 local, 0);
-    const char *companion = (const char *)halves->companion.data;
-    halves->messages = geminga_producer_open(client, companion, options, error);
+    rt_buf_print(&halves->staging, "%.*s__half.%s.%s%c", (int)(local - topic), topic, group, local,
+                 0);
+    const char *staging = (const char *)halves->staging.data;
+    halves->messages = geminga_producer_open(client, staging, options, error);
     if (halves->messages)
-        halves->verdicts = geminga_producer_open(client, companion, &of_verdicts, error);
+        halves->verdicts = geminga_producer_open(client, staging, &of_verdicts, error);
     if (halves->verdicts) return halves;
     halves_free(halves);
     return NULL;
@@ -106,7 +106,7 @@ int geminga_half_rollback(geminga_halves *halves, const char *id, geminga_error 
 
 geminga_consumer *geminga_checker_open(geminga_halves *halves, geminga_error *error) {
     const geminga_consumer_options options = {.type = GEMINGA_SHARED, .from_earliest = true};
-    return geminga_consumer_open(halves->client, (const char *)halves->companion.data, "check",
+    return geminga_consumer_open(halves->client, (const char *)halves->staging.data, "check",
                                  &options, error);
 }
 

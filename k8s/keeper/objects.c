@@ -40,7 +40,7 @@ static int allowed_read(const json_t *object, int64_t generation) {
     return is_valid ? allowed : KEEPER_NONE;
 }
 
-static int wish_read(const json_t *object, struct keeper_set *set) {
+static int desired_value_read(const json_t *object, struct keeper_set *set) {
     const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
     const char *kept = keeper_text(annotations, KEEPER_WANTED, NULL), *end;
     long long revision = strtoll(keeper_text(annotations, "geminga.io/revision", NULL), NULL, 10);
@@ -52,10 +52,10 @@ static int wish_read(const json_t *object, struct keeper_set *set) {
         wanted = newest;
         revision = newest_revision;
     }
-    set->wish[0] = '\0';
+    set->desired[0] = '\0';
     if (revision > 0 && wanted != KEEPER_NONE)
-        snprintf(set->wish, sizeof(set->wish), "%d@%lld", wanted, revision);
-    set->is_wish_new = strcmp(set->wish, kept) != 0;
+        snprintf(set->desired, sizeof(set->desired), "%d@%lld", wanted, revision);
+    set->is_desired_value_new = strcmp(set->desired, kept) != 0;
     return wanted == KEEPER_NONE ? 0 : wanted;
 }
 
@@ -97,7 +97,7 @@ bool keeper_set_read(const json_t *object, struct keeper_set *set, struct keeper
              keeper_text(metadata, "annotations", KEEPER_STATUS, NULL));
     set->generation = json_integer_value(json_object_get(metadata, "generation"));
     set->lacks_ownership = lacks_ownership(metadata);
-    tier->wanted = wish_read(object, set);
+    tier->wanted = desired_value_read(object, set);
     tier->replicas = (int)json_integer_value(replicas);
     tier->leaving = annotation_number(object, KEEPER_LEAVING);
     set->by_disk = annotation_number(object, KEEPER_BY_DISK);

@@ -3,8 +3,8 @@
 // The state of a change is in annotations of the StatefulSet:
 //   geminga.io/replicas    the wanted number of servers, written by the chart
 //   geminga.io/revision    the revision of Helm's release that has written it
-//   geminga.io/wanted      NUMBER@REVISION: the wish of the newest revision that the keeper has
-//   seen.
+//   geminga.io/wanted      NUMBER@REVISION: the desired value of the newest revision that the
+//   keeper has seen.
 //                          It outlasts `helm rollback`, which restores the two above
 //   geminga.io/leaving     the bookie that the keeper drains
 //   geminga.io/drained-to  NUMBER@GENERATION: the admission policy allows this number of pods, as
@@ -36,8 +36,8 @@ struct keeper_set {
     char status[KEEPER_STATUS_SIZE];
     int by_disk;  // KEEPER_NONE
     // What KEEPER_WANTED has to be ("": absent), and whether it is something else.
-    char wish[32];
-    bool is_wish_new;
+    char desired[32];
+    bool is_desired_value_new;
     // Kubernetes tracks who owns fields, and the keeper is no owner of spec.replicas.
     bool lacks_ownership;
 };

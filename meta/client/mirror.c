@@ -7,8 +7,8 @@
 #include "proto/zookeeper/zookeeper_path.h"
 
 enum {
-    CHECK_MS = 100,     // between looks at the connection while operations wait
-    PATIENCE_MS = 5000  // a change waits so long for the service, which outlasts an election
+    CHECK_MS = 100,    // between looks at the connection while operations wait
+    TIMEOUT_MS = 5000  // a change waits so long for the service, which outlasts an election
 };
 
 struct meta_mirror {
@@ -209,7 +209,7 @@ static void calls_check(struct rt_timer *timer) {
     struct meta_mirror *mirror = rt_container_of(timer, struct meta_mirror, check);
     uint64_t since_ns = 0;
     bool is_away = !meta_records_are_reachable(mirror->copy.records, &since_ns);
-    bool is_late = is_away && rt_loop_now(mirror->loop) - since_ns >= PATIENCE_MS * RT_NS_PER_MS;
+    bool is_late = is_away && rt_loop_now(mirror->loop) - since_ns >= TIMEOUT_MS * RT_NS_PER_MS;
     rt_list_each_safe (link, &mirror->calls) {
         struct mirror_call *call = rt_container_of(link, struct mirror_call, link);
         if (!is_change(&call->arguments)) {

@@ -21,7 +21,7 @@ struct real_dial {
     struct real_lookup *lookup;
     struct real_addresses addresses;
     unsigned tried;
-    uint64_t patience_ms;
+    uint64_t timeout_ms;
     struct rt_timer timer;  // ends an attempt while there are more addresses
     struct real_source source;
     int fd;      // being connected; -1: none
@@ -79,7 +79,7 @@ static rt_err attempt_watch(struct real_dial *dial) {
     unsigned left = dial->addresses.count - dial->tried;
     rt_err err = real_poller_add(real_loop_poller(dial->loop), &dial->source, dial->fd, EPOLLOUT);
     if (err || left == 0) return err;
-    uint64_t share_ms = dial->patience_ms / (left + 1);
+    uint64_t share_ms = dial->timeout_ms / (left + 1);
     if (share_ms > ATTEMPT_MS_MAX) share_ms = ATTEMPT_MS_MAX;
     rt_timer_after(&dial->timer, share_ms * RT_NS_PER_MS);
     return RT_OK;
@@ -154,13 +154,13 @@ static void start_run(struct rt_task *task) {
         go_on(dial);
 }
 
-struct real_dial *real_dial_start(struct rt_loop *loop, const char *text, uint64_t patience_ms,
+struct real_dial *real_dial_start(struct rt_loop *loop, const char *text, uint64_t timeout_ms,
                                   void (*done)(void *context, int fd, rt_err err), void *context) {
     struct real_dial *dial = RT_NEW(struct real_dial);
     *dial = (struct real_dial){.loop = loop,
                                .done = done,
                                .context = context,
-                               .patience_ms = patience_ms,
+                               .timeout_ms = timeout_ms,
                                .source.ready = attempt_ready,
                                .fd = -1};
     rt_task_init(&dial->start, start_run, "dial");

@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { GREETING_PATIENCE_MS = 1000 };
+enum { GREETING_TIMEOUT_MS = 1000 };
 
 // Waits for the other server's greeting before it hangs up. That server may listen with nng 1.5,
 // which stops accepting when a peer has gone before its greeting.
@@ -18,7 +18,7 @@ static bool is_served(const struct sockaddr_un *address) {
     if (fd < 0) return true;
     bool is_connected = connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
     bool is_refused = !is_connected && errno == ECONNREFUSED;
-    if (is_connected) poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, GREETING_PATIENCE_MS);
+    if (is_connected) poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, GREETING_TIMEOUT_MS);
     close(fd);
     return !is_refused;
 }

@@ -32,7 +32,7 @@ ssize_t real_splice_move(const struct rt_splice *route, int from_fd, int to_fd, 
 struct real_dial;
 // Connects to text ("tcp://host:port") and calls `done` in a later turn: with a connected socket,
 // or -1 and the error of the first address. The dial is freed then.
-struct real_dial *real_dial_start(struct rt_loop *loop, const char *text, uint64_t patience_ms,
+struct real_dial *real_dial_start(struct rt_loop *loop, const char *text, uint64_t timeout_ms,
                                   void (*done)(void *context, int fd, rt_err err), void *context);
 void real_dial_cancel(struct real_dial *dial);  // `done` is not called
 

@@ -292,7 +292,7 @@ const struct rt_transport *sim_transport(struct rt_machine *machine, const char 
 struct sim_net *sim_net_new(struct rt_sim *sim) {
     struct sim_net *net = RT_NEW(struct sim_net);
     net->sim = sim;
-    net->patience_ns = 60 * RT_NS_PER_S;
+    net->wait_timeout_ns = 60 * RT_NS_PER_S;
     net->default_link = sim_link_defaults((struct rt_sim_link){0});
     rt_list_init(&net->conns);
     return net;

@@ -79,7 +79,7 @@ void sim_end_fail(struct sim_end *end, rt_err err) {
     if (end->failed) return;
     sim_trace(end->owner->sim, SIM_END, end->node, sim_end_id(end), err, end->state);
     end->failed = err;
-    sim_cancel(end->owner->sim, &end->out.patience);
+    sim_cancel(end->owner->sim, &end->out.timeout);
     sim_end_wake(end);
 }
 
@@ -176,7 +176,7 @@ static void handshake_answered(struct sim_conn *conn) {
     }
     end->state = SIM_END_OPEN;
     end->open_due = true;
-    sim_cancel(conn->sim, &end->out.patience);
+    sim_cancel(conn->sim, &end->out.timeout);
     sim_pipe_push(end, SIM_SEGMENT_OPEN, 0);
     sim_end_wake(end);
 }

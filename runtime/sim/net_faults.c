@@ -38,9 +38,9 @@ void rt_sim_link_set_all(struct rt_sim *sim, const struct rt_sim_link *config) {
     }
 }
 
-void rt_sim_connection_patience(struct rt_sim *sim, uint64_t timeout_ns) {
+void rt_sim_connection_timeout(struct rt_sim *sim, uint64_t timeout_ns) {
     assert(timeout_ns > 0);
-    sim->net->patience_ns = timeout_ns;
+    sim->net->wait_timeout_ns = timeout_ns;
 }
 
 // CONNECTIONS between two nodes, or of one node with any other (b is NULL). The visitor may free
@@ -161,7 +161,7 @@ static void end_killed(struct sim_end *end) {
 // kernel's memory.
 static void end_unpowered(struct sim_end *end) {
     if (end->out.held) sim_pipe_drop_in_flight(end);
-    sim_cancel(end->owner->sim, &end->out.patience);
+    sim_cancel(end->owner->sim, &end->out.timeout);
     end_forget_process(end);
 }
 

@@ -264,9 +264,9 @@ bool sim_pipe_send(struct sim_end *end) {
 
 void sim_pipe_expect(struct sim_end *end) {
     struct rt_sim *sim = end->owner->sim;
-    if (sim_is_scheduled(&end->out.patience)) return;
+    if (sim_is_scheduled(&end->out.timeout)) return;
     end->out.answered_ns = sim->now_ns;
-    sim_schedule(sim, &end->out.patience, sim->now_ns + sim->net->patience_ns);
+    sim_schedule(sim, &end->out.timeout, sim->now_ns + sim->net->wait_timeout_ns);
 }
 
 static bool probe_is_answered(struct sim_end *end) {
@@ -274,8 +274,8 @@ static bool probe_is_answered(struct sim_end *end) {
     return !host_is_down(sim_end_peer(end)->node);
 }
 
-static void on_patience(struct sim_event *event) {
-    struct sim_end *end = rt_container_of(event, struct sim_end, out.patience);
+static void on_timeout(struct sim_event *event) {
+    struct sim_end *end = rt_container_of(event, struct sim_end, out.timeout);
     struct sim_pipe *pipe = &end->out;
     struct sim_conn *conn = end->owner;
     bool unanswered = pipe->known_arrived < pipe->sent;
@@ -283,13 +283,12 @@ static void on_patience(struct sim_event *event) {
     bool dialing = end->state == SIM_END_DIALING;
     if (end->failed || (!unanswered && !blocked && !dialing)) return;
     if (!unanswered && blocked && probe_is_answered(end)) pipe->answered_ns = event->sim->now_ns;
-    uint64_t limit_ns = pipe->answered_ns + event->sim->net->patience_ns;
+    uint64_t limit_ns = pipe->answered_ns + event->sim->net->wait_timeout_ns;
     if (event->sim->now_ns < limit_ns) {
-        sim_schedule(event->sim, &pipe->patience, limit_ns);
+        sim_schedule(event->sim, &pipe->timeout, limit_ns);
         return;
     }
-    sim_trace(event->sim, SIM_PATIENCE, end->node, sim_end_id(end), pipe->sent,
-              pipe->known_arrived);
+    sim_trace(event->sim, SIM_TIMEOUT, end->node, sim_end_id(end), pipe->sent, pipe->known_arrived);
     sim_pipe_drop_in_flight(end);  // there is no sender any more that could send them again
     sim_end_fail(end, RT_ETIMEDOUT);
     sim_conn_free_if_done(conn);
@@ -301,14 +300,14 @@ void sim_pipe_init(struct sim_end *end) {
     struct rt_sim *sim = end->owner->sim;
     sim_event_init(&end->out.deliver, sim, end->node, SIM_DELIVER, on_deliver);
     sim_event_init(&end->out.answer, sim, end->node, SIM_ACK, on_answer);
-    sim_event_init(&end->out.patience, sim, end->node, SIM_PATIENCE, on_patience);
+    sim_event_init(&end->out.timeout, sim, end->node, SIM_TIMEOUT, on_timeout);
 }
 
 void sim_pipe_fini(struct sim_end *end) {
     struct rt_sim *sim = end->owner->sim;
     sim_cancel(sim, &end->out.deliver);
     sim_cancel(sim, &end->out.answer);
-    sim_cancel(sim, &end->out.patience);
+    sim_cancel(sim, &end->out.timeout);
     rt_free(end->out.segments.items);
     rt_free(end->out.bytes.data);
 }

@@ -132,7 +132,7 @@ void rt_sim_reset_connections(struct rt_sim *sim, struct rt_sim_node *a, struct 
 void rt_sim_half_open(struct rt_sim *sim, struct rt_sim_node *a, struct rt_sim_node *b);
 // Closes a connection with RT_ETIMEDOUT when its data is not acknowledged for this long. Default:
 // 60 s.
-void rt_sim_connection_patience(struct rt_sim *sim, uint64_t timeout_ns);
+void rt_sim_connection_timeout(struct rt_sim *sim, uint64_t timeout_ns);
 
 // THE WEB: one server outside of all nodes, such as an object store, answers the HTTP requests of
 // all of them (runtime/fetch.h). Its state belongs to the test and survives crashes. Without one,

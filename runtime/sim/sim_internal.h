@@ -33,7 +33,7 @@ struct sim_chaos;
     X(SIM_WORK_RUN, "work-run") X(SIM_DIAL, "dial") X(SIM_HANDSHAKE, "handshake")           \
     X(SIM_LISTEN, "listen") X(SIM_SEND, "send") X(SIM_DELIVER, "deliver")                   \
     X(SIM_RECEIVE, "receive") X(SIM_ACK, "ack") X(SIM_END, "end") X(SIM_RESET, "reset")     \
-    X(SIM_PATIENCE, "patience") X(SIM_CUT, "cut") X(SIM_HEAL, "heal") X(SIM_LINK, "link")   \
+    X(SIM_TIMEOUT, "patience") X(SIM_CUT, "cut") X(SIM_HEAL, "heal") X(SIM_LINK, "link")   \
     X(SIM_HALF_OPEN, "half-open") X(SIM_CHAOS, "chaos") X(SIM_REPAIR, "repair")             \
     X(SIM_FILE_OP, "file-op") X(SIM_FILE_DONE, "file-done") X(SIM_FILE_FAULT, "file-fault") \
     X(SIM_DISK_LOSS, "disk-loss") X(SIM_BIT_ROT, "bit-rot") X(SIM_KV_OP, "kv-op")           \

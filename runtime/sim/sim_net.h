@@ -4,7 +4,7 @@
 // first segments in flight with their times of arrival, then bytes that the receiving kernel holds
 // for its process. A segment that meets a cut link or a host without power is held and sent again
 // when the link or host is back, like TCP's retransmissions. The sender gives up when it gets no
-// acknowledgement for patience_ns.
+// acknowledgement for wait_timeout_ns.
 //
 // All of this belongs to the world: a crash detaches the process from its end of the connection,
 // and the end then behaves like the kernel of a killed process or like a host without power.
@@ -30,7 +30,7 @@ struct sim_link {  // one direction between two nodes
 struct sim_net {
     struct rt_sim *sim;
     struct rt_sim_link default_link;
-    uint64_t patience_ns;
+    uint64_t wait_timeout_ns;
     struct rt_list conns;  // struct sim_conn, oldest first
     uint64_t conn_count;   // number of connections created; also the next id
 };
@@ -65,7 +65,7 @@ struct sim_pipe {
     struct sim_event deliver;  // arrival of the oldest segment
     // Acknowledgement: tells the sender what has arrived and what was read.
     struct sim_event answer;
-    struct sim_event patience;  // timeout of the sender
+    struct sim_event timeout;  // timeout of the sender
     struct sim_segments segments;
     struct sim_bytes bytes;              // sent and not yet read
     uint64_t sent, arrived, read;        // total bytes

@@ -31,7 +31,7 @@ enum {
     PERMITS = 10000,
     TRIES = 3000,
     PAUSE_US = 20000,
-    PATIENCE_MS = 600000,
+    TIMEOUT_MS = 600000,
     TOPICS_AT_ONCE = 1000,
     SIZE_MAX_BYTES = 1 << 14
 };
@@ -92,7 +92,7 @@ static bool begin(struct load *load, const struct proto_pulsar_command *command,
         .type = PROTO_PULSAR_CONNECT,
         .connect = {.client_version = producer, .protocol_version = 21, .has_protocol_version = 1}};
     struct rt_bytes entry;
-    if (!bench_conn_open(&load->conn, load->servers.ports[0], PATIENCE_MS)) return false;
+    if (!bench_conn_open(&load->conn, load->servers.ports[0], TIMEOUT_MS)) return false;
     say(load, &heard, RT_BYTES(NULL, 0));
     say(load, command, RT_BYTES(NULL, 0));
     while (bench_conn_flush(&load->conn) && bench_conn_receive(&load->conn)) {

@@ -92,7 +92,7 @@ _Noreturn void bench_become_driver(char **argv, const char *driver, const char *
 
 // CONNECTIONS
 
-bool bench_conn_open(struct bench_conn *conn, uint16_t port, unsigned patience_ms) {
+bool bench_conn_open(struct bench_conn *conn, uint16_t port, unsigned timeout_ms) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     *conn = (struct bench_conn){.in_size = IN_SIZE, .out_size = OUT_SIZE};
@@ -103,10 +103,10 @@ bool bench_conn_open(struct bench_conn *conn, uint16_t port, unsigned patience_m
     if (conn->fd < 0) bench_die("socket");
     int one = 1;
     setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-    if (patience_ms > 0) {
-        struct timeval patience = {.tv_sec = patience_ms / 1000,
-                                   .tv_usec = (suseconds_t)(patience_ms % 1000) * 1000};
-        setsockopt(conn->fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+    if (timeout_ms > 0) {
+        struct timeval timeout = {.tv_sec = timeout_ms / 1000,
+                                  .tv_usec = (suseconds_t)(timeout_ms % 1000) * 1000};
+        setsockopt(conn->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     }
     if (connect(conn->fd, (struct sockaddr *)&address, sizeof(address)) == 0) return true;
     bench_conn_close(conn);

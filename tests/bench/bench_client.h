@@ -40,9 +40,9 @@ struct bench_conn {
     size_t out_used, out_size, in_used, in_size;
 };
 
-// Returns false if nothing listens on the port. `patience_ms` limits every wait for received bytes;
+// Returns false if nothing listens on the port. `timeout_ms` limits every wait for received bytes;
 // 0 means no limit.
-bool bench_conn_open(struct bench_conn *conn, uint16_t port, unsigned patience_ms);
+bool bench_conn_open(struct bench_conn *conn, uint16_t port, unsigned timeout_ms);
 void bench_conn_close(struct bench_conn *conn);
 void bench_put_bytes(struct bench_conn *conn, const void *bytes, size_t size);
 void bench_put_u32(struct bench_conn *conn, uint32_t value);

@@ -37,9 +37,9 @@ int meta_bench_fill(const struct meta_bench *bench);
 int meta_bench_sessions(const struct meta_bench *bench);
 int meta_bench_failover(const struct meta_bench *bench);
 
-// Returns false if nothing listens on the port or the server closes the connection. `patience_ms`
+// Returns false if nothing listens on the port or the server closes the connection. `timeout_ms`
 // limits every wait for received bytes; 0 means no limit.
-bool meta_conn_open(struct meta_conn *conn, uint16_t port, unsigned patience_ms);
+bool meta_conn_open(struct meta_conn *conn, uint16_t port, unsigned timeout_ms);
 // Adds a request to the output. `data` may be NULL. For exists, a `size` other than 0 sets a watch.
 void meta_conn_put(struct meta_conn *conn, int32_t op, const char *path, const void *data,
                    size_t size);

@@ -39,9 +39,9 @@ static bool shake_hands(struct bench_conn *stream) {
            bench_get_u32(welcome + 8) != 0;
 }
 
-bool meta_conn_open(struct meta_conn *conn, uint16_t port, unsigned patience_ms) {
+bool meta_conn_open(struct meta_conn *conn, uint16_t port, unsigned timeout_ms) {
     conn->xid = 0;
-    if (!bench_conn_open(&conn->stream, port, patience_ms)) return false;
+    if (!bench_conn_open(&conn->stream, port, timeout_ms)) return false;
     if (shake_hands(&conn->stream)) return true;
     bench_conn_close(&conn->stream);
     return false;

@@ -14,7 +14,7 @@ enum {
     DEPTH_MAX = 4096,
     FOLDER_NODES = 1000,
     FILL_DEPTH = 512,
-    PATIENCE_MS = 2000,
+    TIMEOUT_MS = 2000,
     GAP_NS = 30000000,
     RETRY_NS = 2000000,
     PING_MS = 20000,  // each session sends a ping at this interval
@@ -255,7 +255,7 @@ int meta_bench_failover(const struct meta_bench *bench) {
         int32_t err = 0;
         if (conn.stream.fd < 0) {
             server = (server + 1) % bench->servers.port_count;
-            if (!meta_conn_open(&conn, bench->servers.ports[server], PATIENCE_MS)) {
+            if (!meta_conn_open(&conn, bench->servers.ports[server], TIMEOUT_MS)) {
                 nanosleep(&pause, NULL);
                 continue;
             }

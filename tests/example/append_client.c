@@ -1,6 +1,6 @@
 #include "tests/example/append_client.h"
 
-enum { PATIENCE_MS = 2000 };
+enum { TIMEOUT_MS = 2000 };
 
 static void call_run_done(struct rt_task *task) {
     struct append_call *call = rt_container_of(task, struct append_call, task);
@@ -19,20 +19,20 @@ static void fail_calls(struct append_client *client, rt_err err) {
         call_end(client, rt_container_of(client->calls.next, struct append_call, link), err);
 }
 
-static void client_is_patient(struct rt_timer *timer) {
-    struct append_client *client = rt_container_of(timer, struct append_client, patience);
+static void on_client_timeout(struct rt_timer *timer) {
+    struct append_client *client = rt_container_of(timer, struct append_client, timeout);
     uint64_t silent_ns = rt_loop_now(client->loop) - client->heard_ns;
-    if (!rt_list_is_empty(&client->calls) && silent_ns > PATIENCE_MS * RT_NS_PER_MS) {
+    if (!rt_list_is_empty(&client->calls) && silent_ns > TIMEOUT_MS * RT_NS_PER_MS) {
         rt_conn_close(&client->conn, RT_ETIMEDOUT);
     } else {
-        rt_timer_after(timer, PATIENCE_MS * RT_NS_PER_MS / 2);
+        rt_timer_after(timer, TIMEOUT_MS * RT_NS_PER_MS / 2);
     }
 }
 
 static void client_on_open(struct rt_conn *conn) {
     struct append_client *client = rt_container_of(conn, struct append_client, conn);
     client->heard_ns = rt_loop_now(client->loop);
-    rt_timer_after(&client->patience, PATIENCE_MS * RT_NS_PER_MS / 2);
+    rt_timer_after(&client->timeout, TIMEOUT_MS * RT_NS_PER_MS / 2);
     if (client->on_open) client->on_open(client);
 }
 
@@ -65,7 +65,7 @@ static void client_on_closed(struct rt_conn *conn, rt_err why) {
     (void)why;  // whatever the reason, the calls in flight are lost and the client dials again
     struct append_client *client = rt_container_of(conn, struct append_client, conn);
     client->connected = false;
-    rt_timer_cancel(&client->patience);
+    rt_timer_cancel(&client->timeout);
     fail_calls(client, RT_ERESET);
     if (client->closing) {
         rt_defer(client->loop, &client->closed);
@@ -91,7 +91,7 @@ void append_client_start(struct append_client *client, struct rt_loop *loop, con
     client->address = address;
     rt_list_init(&client->calls);
     rt_timer_init(&client->redial, loop, client_dial, "example.redial");
-    rt_timer_init(&client->patience, loop, client_is_patient, "example.patience");
+    rt_timer_init(&client->timeout, loop, on_client_timeout, "example.patience");
     rt_timer_after(&client->redial, 0);
 }
 

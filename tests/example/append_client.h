@@ -24,7 +24,7 @@ struct append_client {
     struct rt_loop *loop;
     const char *address;
     struct rt_timer redial;
-    struct rt_timer patience;  // detects peers that lost power, which neither answer nor close
+    struct rt_timer timeout;  // detects peers that lost power, which neither answer nor close
     uint64_t heard_ns;
     struct rt_task closed;
     struct rt_list calls;  // in flight

@@ -4,7 +4,7 @@
 
 #include "runtime/log.h"
 
-enum { PATIENCE_MS = 2000 };
+enum { TIMEOUT_MS = 2000 };
 
 // An incoming connection: from a client or, on a follower, from the primary.
 struct session {
@@ -120,21 +120,21 @@ static void replica_pump(struct append_replica *replica) {
 
 // Closes the connection to a follower that owes an answer and stays silent, for example after a
 // power loss.
-static void replica_is_patient(struct rt_timer *timer) {
-    struct append_replica *replica = rt_container_of(timer, struct append_replica, patience);
+static void on_replica_timeout(struct rt_timer *timer) {
+    struct append_replica *replica = rt_container_of(timer, struct append_replica, timeout);
     bool owes = !replica->welcomed || replica->durable_id + 1 < replica->next_id;
     uint64_t silent_ns = rt_loop_now(timer->loop) - replica->heard_ns;
-    if (owes && silent_ns > PATIENCE_MS * RT_NS_PER_MS) {
+    if (owes && silent_ns > TIMEOUT_MS * RT_NS_PER_MS) {
         rt_conn_close(&replica->conn, RT_ETIMEDOUT);
     } else {
-        rt_timer_after(timer, PATIENCE_MS * RT_NS_PER_MS / 2);
+        rt_timer_after(timer, TIMEOUT_MS * RT_NS_PER_MS / 2);
     }
 }
 
 static void replica_on_open(struct rt_conn *conn) {
     struct append_replica *replica = rt_container_of(conn, struct append_replica, conn);
     replica->heard_ns = rt_loop_now(conn->loop);
-    rt_timer_after(&replica->patience, PATIENCE_MS * RT_NS_PER_MS / 2);
+    rt_timer_after(&replica->timeout, TIMEOUT_MS * RT_NS_PER_MS / 2);
     struct append_head head;
     append_head_start(&head, APPEND_HELLO);
     rt_write_be64(&head.w, replica->server->log.durable_id);
@@ -167,7 +167,7 @@ static void replica_on_drained(struct rt_conn *conn) {
 static void replica_on_closed(struct rt_conn *conn, rt_err why) {
     struct append_replica *replica = rt_container_of(conn, struct append_replica, conn);
     rt_log_debug("example", "follower lost address=%s err=%s", replica->address, rt_err_name(why));
-    rt_timer_cancel(&replica->patience);
+    rt_timer_cancel(&replica->timeout);
     replica->connected = replica->welcomed = false;
     replica->durable_id = 0;
     if (!replica->server->closing) rt_timer_after(&replica->redial, 100 * RT_NS_PER_MS);
@@ -385,7 +385,7 @@ static void replicas_start(struct append_server *server, const struct append_opt
         replica->server = server;
         replica->address = options->followers[i];
         rt_timer_init(&replica->redial, server->loop, replica_dial, "example.redial");
-        rt_timer_init(&replica->patience, server->loop, replica_is_patient, "example.patience");
+        rt_timer_init(&replica->timeout, server->loop, on_replica_timeout, "example.patience");
         if (server->is_primary) rt_timer_after(&replica->redial, 0);
     }
 }

@@ -31,7 +31,7 @@ struct append_replica {
     const char *address;
     struct rt_timer redial;  // while not connected
     // While connected: closes the connection to a follower that owes an answer and is silent.
-    struct rt_timer patience;
+    struct rt_timer timeout;
     uint64_t heard_ns;
     bool connected, welcomed, copying;
     uint64_t next_id;     // next id to copy

@@ -39,12 +39,12 @@ static void grants_check(struct rt_bytes bytes) {
     json_t *space = NULL;
     if (rt_json_parse(bytes, &space, &why)) return;
     rt_err err = broker_name_parse(RT_BYTES_LITERAL("persistent://t/n/one-partition-1"), &topic);
-    struct broker_access_request wish = {.action = BROKER_PRODUCE, .topic = &topic};
-    bool may = broker_grants_allow(NULL, space, "app-1", &wish);
-    wish.uses_wildcards = true;
-    bool may_by_wildcards = broker_grants_allow(NULL, space, "app-1", &wish);
-    wish.subscription = RT_BYTES_LITERAL("s");
-    bool may_create = broker_grants_allow(NULL, space, "app-1", &wish);
+    struct broker_access_request requested = {.action = BROKER_PRODUCE, .topic = &topic};
+    bool may = broker_grants_allow(NULL, space, "app-1", &requested);
+    requested.uses_wildcards = true;
+    bool may_by_wildcards = broker_grants_allow(NULL, space, "app-1", &requested);
+    requested.subscription = RT_BYTES_LITERAL("s");
+    bool may_create = broker_grants_allow(NULL, space, "app-1", &requested);
     assert(!err && (!may || may_by_wildcards) && (!may_create || may_by_wildcards));
     json_decref(space);
 }
@@ -120,7 +120,7 @@ static void forwarded_client_check(struct rt_bytes bytes) {
     rt_buf_fini(&frame);
 }
 
-// Only the one companion of a target holds its delays, so no other spelling escapes its rights.
+// Only the one staging topic of a target holds its delays, so no other spelling escapes its rights.
 static void delays_check(struct rt_bytes full) {
     enum { TAG_DIGITS = 16 };
     struct broker_name name, target;
@@ -129,7 +129,7 @@ static void delays_check(struct rt_bytes full) {
     broker_delays_target(&name, &target_full);
     rt_err err = broker_name_parse(rt_buf_bytes(&target_full), &target);
     assert(!err);
-    broker_delays_companion(&target, 0, &again);
+    broker_delays_staging(&target, 0, &again);
     assert(again.size == full.size && memcmp(again.data, full.data, full.size - TAG_DIGITS) == 0);
     rt_buf_fini(&target_full);
     rt_buf_fini(&again);

@@ -18,7 +18,7 @@
 #include "runtime/sim/sim.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { INPUT_MAX = 1 << 16, TIMEOUT_MS = 50, PATIENCE_S = 100 };
+enum { INPUT_MAX = 1 << 16, TIMEOUT_MS = 50, TIMEOUT_S = 100 };
 
 struct fuzz {
     struct rt_sim_program server, node;
@@ -270,7 +270,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rt_sim *sim = rt_sim_new(&(struct rt_sim_options){.seed = 1});
     rt_sim_start(rt_sim_node_add(sim, "a", 1, &fuzz.server));
     rt_sim_start(rt_sim_node_add(sim, "c", 1, &fuzz.node));
-    bool has_closed = rt_sim_run_until(sim, &fuzz.over, PATIENCE_S * RT_NS_PER_S);
+    bool has_closed = rt_sim_run_until(sim, &fuzz.over, TIMEOUT_S * RT_NS_PER_S);
     assert(has_closed && !rt_sim_failed(sim));
     assert(fuzz.sent_count == fuzz.ended_count);
     rt_sim_free(sim);

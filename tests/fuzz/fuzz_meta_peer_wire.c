@@ -84,12 +84,12 @@ static void check_members(struct rt_bytes frame) {
 
 static void check_member_requests(struct rt_bytes frame) {
     uint64_t ticket;
-    struct meta_member_wish wish;
+    struct meta_member_change goal;
     struct meta_member_answer answer;
     struct rt_buf again = {0};
     struct rt_writer w = rt_writer_into(&again);
-    if (!meta_peer_wish_decode(frame, &ticket, &wish)) {
-        meta_peer_wish_encode(ticket, &wish, &w);
+    if (!meta_peer_member_request_decode(frame, &ticket, &goal)) {
+        meta_peer_member_request_encode(ticket, &goal, &w);
         check_same(frame, &again);
     } else if (!meta_peer_step_decode(frame, &ticket, &answer)) {
         meta_peer_step_encode(ticket, &answer, &w);

@@ -8,7 +8,7 @@
 
 #include "runtime/real/real.h"
 
-enum { PATIENCE_DEFAULT_MS = 60000, MEMORY_DEFAULT = 64 << 20 };
+enum { TIMEOUT_DEFAULT_MS = 60000, MEMORY_DEFAULT = 64 << 20 };
 
 // BOTH KINDS OF MACHINE: log, start, end and failure of a case
 
@@ -109,10 +109,10 @@ static void side_start(struct harness *harness, unsigned index) {
 }
 
 static struct timespec deadline_of(const struct harness *harness) {
-    uint64_t patience_ms = harness->patience_ms ? harness->patience_ms : PATIENCE_DEFAULT_MS;
+    uint64_t timeout_ms = harness->timeout_ms ? harness->timeout_ms : TIMEOUT_DEFAULT_MS;
     struct timespec at;
     clock_gettime(CLOCK_REALTIME, &at);
-    at.tv_sec += (time_t)(patience_ms / 1000);
+    at.tv_sec += (time_t)(timeout_ms / 1000);
     return at;
 }
 

@@ -33,7 +33,7 @@ struct harness {
     const char *transport;  // ["tcp"], "tls+tcp" or "inproc": for listen and dial below
     size_t memory_bytes;    // [64 MiB] budget of the machine (real)
     uint64_t seed;          // [1] simulator
-    uint64_t patience_ms;   // [60 s real, one hour simulated] time limit of the case
+    uint64_t timeout_ms;    // [60 s real, one hour simulated] time limit of the case
     // ----
     char listen[128];  // an address with port 0, or a name
     char dial[128];    // filled in by harness_ready

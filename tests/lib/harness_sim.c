@@ -3,7 +3,7 @@
 #include "runtime/sim/sim.h"
 #include "tests/lib/harness.h"
 
-enum { PATIENCE_DEFAULT_MS = 3600 * 1000 };
+enum { TIMEOUT_DEFAULT_MS = 3600 * 1000 };
 
 struct sim_side {
     struct rt_sim_program program;
@@ -42,9 +42,9 @@ static void start_run(struct rt_task *task) {
 }
 
 static void wait_for(struct harness *harness, struct rt_sim *sim, bool ready) {
-    uint64_t patience_ms = harness->patience_ms ? harness->patience_ms : PATIENCE_DEFAULT_MS;
+    uint64_t timeout_ms = harness->timeout_ms ? harness->timeout_ms : TIMEOUT_DEFAULT_MS;
     struct sim_end end = {{end_is_there}, harness, ready};
-    if (!rt_sim_run_until(sim, &end.condition, patience_ms * RT_NS_PER_MS))
+    if (!rt_sim_run_until(sim, &end.condition, timeout_ms * RT_NS_PER_MS))
         harness_fail(harness, "the case did not end in time%s%s", rt_sim_failed(sim) ? ": " : "",
                      rt_sim_failed(sim) ? rt_sim_failure(sim) : "");
 }

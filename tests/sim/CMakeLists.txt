@@ -233,7 +233,7 @@ if(TARGET sim_halves)
     target_link_options(sim_halves PRIVATE -Wl,--wrap=managed_absence_judge,--wrap=managed_ledger_append)
 endif()
 
-# Delayed messages on their way from a companion to its target, on two whole brokers.
+# Delayed messages on their way from a staging topic to its target, on two whole brokers.
 gem_sim_test(scheduled
     SOURCES queues/scheduled/test_scheduled.c queues/halves/shop.c service/cluster.c
         ledger/founder.c ledger/nodes.c ledger/stack.c

@@ -9,7 +9,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/ledger/world.h"
 
-enum { WORK_S = 3, MEND_S = 90, PATIENCE_S = 600, LOST_S = 10, RECOVERERS = 2, KILLS = 4 };
+enum { WORK_S = 3, MEND_S = 90, TIMEOUT_S = 600, LOST_S = 10, RECOVERERS = 2, KILLS = 4 };
 
 enum { SEEDS = 200 };
 
@@ -121,8 +121,8 @@ static void run(uint64_t seed, bool recovers) {
     rt_sim_crash(world.sim_nodes[(seed + 1) % WORLD_BOOKIES], RT_SIM_POWER_LOSS);
     world_auditor_init(&world, 0);
     rt_sim_start(rt_sim_node_add(world.sim, "a", 1, &world.auditors[0].program));
-    uint64_t patience_s = recovers ? PATIENCE_S : LOST_S;
-    if (!rt_sim_run_until(world.sim, &checked, patience_s * RT_NS_PER_S) &&
+    uint64_t timeout_s = recovers ? TIMEOUT_S : LOST_S;
+    if (!rt_sim_run_until(world.sim, &checked, timeout_s * RT_NS_PER_S) &&
         !rt_sim_failed(world.sim))
         rt_sim_fail(world.sim, "%u of %u ledgers could be checked", world.checked_count,
                     world.ledger_count);

@@ -74,7 +74,7 @@ static struct outcome run(uint64_t seed, uint64_t call, rt_err err, uint64_t wor
                                           .shards = workload % 2 ? 0 : 1,
                                           .failing_call = call,
                                           .failing_err = err ? err : RT_EIO,
-                                          .patience_s = 8,
+                                          .timeout_s = 8,
                                           .replay = REPLAY};
     world_open(&world, &options);
     live(&world);

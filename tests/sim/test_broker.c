@@ -17,7 +17,7 @@ enum { SEEDS = 500 };
 #endif
 enum { EXTENSIBLE_SEEDS = 10 };
 enum { PLANTED_MAX = 1000 };  // each planted bug is found within the first ten seeds
-enum { TROUBLE_MS = 5000, SLICE_MS = 250, PATIENCE_S = 600 };
+enum { TROUBLE_MS = 5000, SLICE_MS = 250, TIMEOUT_S = 600 };
 
 static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_broker";
 static struct broker_world world;
@@ -129,7 +129,7 @@ static void world_run(const struct broker_world_options *options) {
     rt_sim_run_for(world.base.sim, 500 * RT_NS_PER_MS);
     if (options->seed > 1) trouble();
     world.is_ending = true;
-    bool is_over = rt_sim_run_until(world.base.sim, &empty, PATIENCE_S * RT_NS_PER_S);
+    bool is_over = rt_sim_run_until(world.base.sim, &empty, TIMEOUT_S * RT_NS_PER_S);
     if (!is_over && !rt_sim_failed(world.base.sim)) stands_still();
     if (is_over) check_order(&world);
 }
@@ -188,7 +188,7 @@ static void drill_run(uint64_t seed, uint64_t number) {
     rt_sim_crash(world.broker.sim_node, RT_SIM_KILL);
     rt_sim_start(world.broker.sim_node);
     world.is_ending = true;
-    bool is_over = rt_sim_run_until(world.base.sim, &empty, PATIENCE_S * RT_NS_PER_S);
+    bool is_over = rt_sim_run_until(world.base.sim, &empty, TIMEOUT_S * RT_NS_PER_S);
     if (!is_over && !rt_sim_failed(world.base.sim)) stands_still();
     if (is_over) check_order(&world);
 }

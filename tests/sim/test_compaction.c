@@ -210,7 +210,7 @@ static void record_read(struct rt_task *task) {
 
 static void check_record(uint64_t number) {
     step(compacted_step(record_read));
-    cr_assert_eq(recorded, broker_compaction_figures(world.topic).ledger,
+    cr_assert_eq(recorded, broker_compaction_stats(world.topic).ledger,
                  "call %llu: the record names another ledger", (unsigned long long)number);
 }
 
@@ -314,7 +314,7 @@ Test(sim_compaction, the_compacted_ledger_is_found_without_the_ledger_of_the_cur
 static void compacted_ledger_lose(struct rt_task *task) {
     (void)task;
     ledger_delete(world.storage.access.ledgers, &deletion,
-                  broker_compaction_figures(world.topic).ledger, on_lost);
+                  broker_compaction_stats(world.topic).ledger, on_lost);
 }
 
 Test(sim_compaction, the_log_replaces_a_compacted_ledger_that_was_deleted) {
@@ -371,7 +371,7 @@ Test(sim_compaction, a_ledger_that_cannot_be_opened_is_not_taken_for_an_empty_on
     int32_t index;
     world_begin();
     step(compacted_trim(&world));
-    away = broker_compaction_figures(world.topic).ledger;
+    away = broker_compaction_stats(world.topic).ledger;
     compacted_restart(&world);
     step(compacted_step(nothing));
     uint64_t end = broker_ledger_list_last(managed_ledger_spans(world.topic->log));
@@ -413,7 +413,7 @@ static void adopt_and_trim(struct rt_task *task) {
     struct broker_part *part = broker_part_of(world.topic, &broker_part_compaction);
     uint64_t consumed = 5;  // by the slowest subscription
     (void)task;
-    cr_assert_eq(broker_compaction_adopt(cursor, broker_compaction_figures(world.topic).ledger,
+    cr_assert_eq(broker_compaction_adopt(cursor, broker_compaction_stats(world.topic).ledger,
                                          broker_ledger_list_end(spans), NULL),
                  RT_OK);
     cr_expect(part->kind->limit_trim(part, &consumed));
@@ -501,7 +501,7 @@ static void compaction_watch(struct rt_timer *timer) {
     uint64_t now = compaction->run ? compaction->run->read_entries : read_before;
     if (now - read_before > read_most) read_most = now - read_before;
     read_before = now;
-    world.is_over = broker_compaction_figures(world.topic).status != BROKER_COMPACTION_RUNNING;
+    world.is_over = broker_compaction_stats(world.topic).status != BROKER_COMPACTION_RUNNING;
     if (!world.is_over) rt_timer_after(timer, 0);
 }
 

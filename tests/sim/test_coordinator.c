@@ -19,7 +19,7 @@ enum {
     TOPICS = 5,
     TXNS = STEPS,
     TIMEOUT_MS = 8000,
-    PATIENCE_MS = 120000
+    WAIT_TIMEOUT_MS = 120000
 };
 
 enum outcome { UNKNOWN, COMMITTED, ABORTED };
@@ -330,7 +330,7 @@ static void life_run(uint64_t seed) {
             pass_ms(rt_random_below(&world.random, 10) * STEP_MS);
     }
     turn(heal);
-    for (unsigned ms = 0; ms < PATIENCE_MS; ms += 10 * STEP_MS) {
+    for (unsigned ms = 0; ms < WAIT_TIMEOUT_MS; ms += 10 * STEP_MS) {
         turn(reopen);
         pass_ms(10 * STEP_MS);
         const struct txn_coordinator *last = &owner()->coordinator;
@@ -567,7 +567,7 @@ Test(coordinator, a_close_during_the_replay_keeps_a_decided_commit) {
         turn(steps[i]);
         pass_ms(STEP_MS);
     }
-    pass_ms(PATIENCE_MS);
+    pass_ms(WAIT_TIMEOUT_MS);
     cr_assert_eq(world.txns[0].told, COMMITTED, "the outcome is %d", world.txns[0].told);
     stage_close(1);
 }

@@ -11,7 +11,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/regions/regions.h"
 
-enum { SEEDS = 4, TOPICS = 3, ROUNDS = 30, SLICE_MS = 200, PATIENCE_S = 120, TEXT_SIZE = 256 };
+enum { SEEDS = 4, TOPICS = 3, ROUNDS = 30, SLICE_MS = 200, TIMEOUT_S = 120, TEXT_SIZE = 256 };
 enum { EAST, WEST, NORTH };
 
 static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_definitions";
@@ -63,7 +63,7 @@ static bool is_drained(const struct broker_definitions *all) {
     struct gap_count gaps = {.report.add = gap_count_add};
     if (!space || !space->is_keeper) return false;
     definitions_peers_tell(space, &gaps.report);
-    return !gaps.count && !space->table.note_count && definitions_lanes_are_idle(space);
+    return !gaps.count && !space->table.note_count && definitions_workers_are_idle(space);
 }
 
 static void order_run(struct rt_task *task) {
@@ -142,7 +142,7 @@ static bool create(unsigned at, const char *topic, int64_t partitions, unsigned 
 // Returns when each cluster says that the others have all its definitions.
 static void drain(void) {
     unsigned calm = 0;
-    for (unsigned second = 0; second < PATIENCE_S && calm < 2; second++) {
+    for (unsigned second = 0; second < TIMEOUT_S && calm < 2; second++) {
         bool are_drained = true;
         rt_sim_run_for(regions.sim, RT_NS_PER_S);
         for (unsigned i = 0; i < REGIONS_MAX; i++)

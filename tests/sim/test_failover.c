@@ -11,7 +11,7 @@
 #include "client/producer.h"
 #include "tests/sim/ledger/world.h"
 
-enum { BROKERS = 3, BOOKIES = 3, CLIENTS = 4, TOPICS = 100, PACE_MS = 100, PATIENCE_S = 60 };
+enum { BROKERS = 3, BOOKIES = 3, CLIENTS = 4, TOPICS = 100, PACE_MS = 100, TIMEOUT_S = 60 };
 #define SERVICE_URL "pulsar://x1:6650,x2:6650,x3:6650"
 
 // BROKERS with the default configuration
@@ -181,7 +181,7 @@ static bool all_stored(struct rt_sim_condition *condition) {
 static void expect_all(void) {
     struct rt_sim_condition condition = {all_stored};
     since_ns = rt_sim_now(world.sim);
-    cr_assert(rt_sim_run_until(world.sim, &condition, PATIENCE_S * RT_NS_PER_S), "%s",
+    cr_assert(rt_sim_run_until(world.sim, &condition, TIMEOUT_S * RT_NS_PER_S), "%s",
               rt_sim_failed(world.sim) ? rt_sim_failure(world.sim) : "some topics are away");
 }
 

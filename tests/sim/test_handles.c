@@ -338,13 +338,13 @@ Test(sim_handles, the_places_divide_the_keys_of_one_key_shared_subscription) {
     writers_await();
     stage_run(1000);
     for (unsigned key = 0; key < 100; key++) {
-        unsigned takers = 0;
+        unsigned ready_consumers = 0;
         EACH_PLACE (i) {
             EACH_PLACE (from)
                 cr_assert_eq(subscribers[i].copies[from][key], subscribers[i].copies[0][key]);
-            takers += subscribers[i].copies[0][key];
+            ready_consumers += subscribers[i].copies[0][key];
         }
-        cr_assert_eq(takers, 1);
+        cr_assert_eq(ready_consumers, 1);
     }
     EACH_PLACE (i) cr_assert_gt(subscribers[i].count, 0);
     all_close();

@@ -9,7 +9,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/ledger/world.h"
 
-enum { PATIENCE_S = 600, ROT = 12 };
+enum { TIMEOUT_S = 600, ROT = 12 };
 
 // A sanitizer makes the simulator many times slower.
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -52,7 +52,7 @@ static bool is_checked(struct rt_sim_condition *condition) {
 static void everything_check(void) {
     struct rt_sim_condition checked = {is_checked};
     world.is_ending = true;
-    if (!rt_sim_run_until(world.sim, &checked, PATIENCE_S * RT_NS_PER_S) &&
+    if (!rt_sim_run_until(world.sim, &checked, TIMEOUT_S * RT_NS_PER_S) &&
         !rt_sim_failed(world.sim))
         rt_sim_fail(world.sim, "%u of %u ledgers could be checked", world.checked_count,
                     world.ledger_count);
@@ -111,7 +111,7 @@ static uint64_t crash(unsigned victim) {
     }
     rt_sim_crash(world.sim_nodes[victim], RT_SIM_POWER_LOSS);
     rt_sim_start(world.sim_nodes[victim]);
-    if (!rt_sim_run_until(world.sim, &recovery.condition, PATIENCE_S * RT_NS_PER_S)) {
+    if (!rt_sim_run_until(world.sim, &recovery.condition, TIMEOUT_S * RT_NS_PER_S)) {
         if (!rt_sim_failed(world.sim))
             rt_sim_fail(world.sim, "the bookie's check for lost entries does not end");
         return 0;
@@ -241,10 +241,10 @@ Test(integrity, accepting_a_loss_ends_the_loss_check_although_other_bookies_are_
     for (unsigned i = 0; i < WORLD_BOOKIES; i++)
         if (i != 1) rt_sim_crash(world.sim_nodes[i], RT_SIM_POWER_LOSS);
     rt_sim_start(world.sim_nodes[0]);
-    rt_sim_run_for(world.sim, PATIENCE_S * RT_NS_PER_S);
+    rt_sim_run_for(world.sim, TIMEOUT_S * RT_NS_PER_S);
     cr_assert(is_in_doubt(), "%s", rt_sim_failure(world.sim));
     act_start(&accept, world.bookies[0].node, loss_accept);
-    cr_assert(rt_sim_run_until(world.sim, &recovery.condition, PATIENCE_S * RT_NS_PER_S));
+    cr_assert(rt_sim_run_until(world.sim, &recovery.condition, TIMEOUT_S * RT_NS_PER_S));
     struct bookie_upkeep_status status = status_of(world.bookies[0].node);
     cr_assert(status.lost_ranges > 0 && status.fetched_entries > 0);
     open_end_check();
@@ -287,7 +287,7 @@ static struct bookie_upkeep_status scrub(const struct world_bookie *bookie) {
     struct scrubbing scrubbing = {.condition = {is_scrubbed}, .node = bookie->node};
     scrubbing.scrubs = status_of(bookie->node).scrubs;
     act_start(&scrubbing.act, bookie->node, scrub_start);
-    if (!rt_sim_run_until(world.sim, &scrubbing.condition, PATIENCE_S * RT_NS_PER_S))
+    if (!rt_sim_run_until(world.sim, &scrubbing.condition, TIMEOUT_S * RT_NS_PER_S))
         cr_assert_fail("damaged entries were not repaired: %s", rt_sim_failure(world.sim));
     return status_of(bookie->node);
 }

@@ -12,7 +12,7 @@
 #include "tests/sim/ledger/world.h"
 
 enum { SEEDS = 500, SEEDS_PLANTED = 1000 };
-enum { TROUBLE_S = 8, PATIENCE_S = 200, CLIENTS = WORLD_WRITERS + WORLD_AUDITORS };
+enum { TROUBLE_S = 8, TIMEOUT_S = 200, CLIENTS = WORLD_WRITERS + WORLD_AUDITORS };
 
 static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_ledger_cluster";
 static struct world world;
@@ -114,12 +114,12 @@ static void world_run(const struct world_options *options) {
     start(clients, CLIENTS);
     trouble(clients);
     // A bookie with a torn write needs the other replicas to end its doubt.
-    if (!rt_sim_run_until(world.sim, &whole, PATIENCE_S * RT_NS_PER_S) && !rt_sim_failed(world.sim))
+    if (!rt_sim_run_until(world.sim, &whole, TIMEOUT_S * RT_NS_PER_S) && !rt_sim_failed(world.sim))
         rt_sim_fail(world.sim, "a bookie stays in doubt although all others run");
     // Acknowledged entries are on at least two bookies, so they survive the loss of any one.
     rt_sim_crash(world.sim_nodes[options->seed % WORLD_BOOKIES], RT_SIM_POWER_LOSS);
     world.is_ending = true;
-    if (!rt_sim_run_until(world.sim, &over, PATIENCE_S * RT_NS_PER_S) && !rt_sim_failed(world.sim))
+    if (!rt_sim_run_until(world.sim, &over, TIMEOUT_S * RT_NS_PER_S) && !rt_sim_failed(world.sim))
         rt_sim_fail(world.sim, "%u of %u ledgers could be checked, %u writers have not finished",
                     world.checked_count, world.ledger_count, writers_busy());
 }

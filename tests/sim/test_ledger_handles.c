@@ -6,7 +6,7 @@
 #include "bookie/client/ledger_internal.h"
 #include "tests/sim/ledger/world.h"
 
-enum { PATIENCE_S = 600, ADDS = 40 };
+enum { TIMEOUT_S = 600, ADDS = 40 };
 
 // The client under test. `act` runs one step on the client's loop and waits until the step calls
 // `done`.
@@ -36,7 +36,7 @@ static void act_run(struct rt_task *task) {
 }
 
 static void wait_for(const bool *is_so) {
-    uint64_t end = rt_sim_now(quiet.sim) + PATIENCE_S * RT_NS_PER_S;
+    uint64_t end = rt_sim_now(quiet.sim) + TIMEOUT_S * RT_NS_PER_S;
     while (!*is_so) {
         cr_assert(rt_sim_step(quiet.sim), "%s", rt_sim_failure(quiet.sim));
         cr_assert_lt(rt_sim_now(quiet.sim), end, "timed out");

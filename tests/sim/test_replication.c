@@ -8,7 +8,7 @@
 #include "tests/sim/regions/founding.h"
 
 // Run 500 seeds by hand: GEMINGA_SEED=1 GEMINGA_SEEDS=500 build/tests/sim/sim_replication
-enum { SEEDS = 12, TROUBLE_MS = 8000, SLICE_MS = 250, PATIENCE_S = 900, AFTER_S = 90 };
+enum { SEEDS = 12, TROUBLE_MS = 8000, SLICE_MS = 250, TIMEOUT_S = 900, AFTER_S = 90 };
 
 static void regions_build(uint64_t seed, unsigned planted_bugs) {
     regions_build_of(seed, planted_bugs, 0);
@@ -103,7 +103,7 @@ static void regions_end(void) {
         rt_sim_start(regions.traveller.sim_node);
     }
     for (unsigned i = 0; i < regions.count; i++) rt_sim_start(regions.items[i].auditor.sim_node);
-    bool is_over = rt_sim_run_until(regions.sim, &complete, PATIENCE_S * RT_NS_PER_S);
+    bool is_over = rt_sim_run_until(regions.sim, &complete, TIMEOUT_S * RT_NS_PER_S);
     if (!is_over && !rt_sim_failed(regions.sim)) stands_still();
 }
 

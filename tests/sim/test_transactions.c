@@ -16,7 +16,7 @@ enum { SEEDS = 5 };
 #else
 enum { SEEDS = 60 };
 #endif
-enum { TROUBLE_MS = 4000, SLICE_MS = 200, PATIENCE_S = 300 };
+enum { TROUBLE_MS = 4000, SLICE_MS = 200, TIMEOUT_S = 300 };
 
 static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_transactions";
 static struct txn_world world;
@@ -170,7 +170,7 @@ Test(sim_transactions, each_message_is_copied_once, .timeout = 1000, .descriptio
         world_build(seed);
         rt_sim_run_for(world.base.sim, 300 * RT_NS_PER_MS);
         if (seed > 1) trouble(seed % 2);
-        bool ends = rt_sim_run_until(world.base.sim, &over, PATIENCE_S * RT_NS_PER_S);
+        bool ends = rt_sim_run_until(world.base.sim, &over, TIMEOUT_S * RT_NS_PER_S);
         if (!ends && !rt_sim_failed(world.base.sim)) stands_still();
         cr_assert(!rt_sim_failed(world.base.sim), "seed %llu: %s", (unsigned long long)seed,
                   rt_sim_failure(world.base.sim));
@@ -316,7 +316,7 @@ Test(sim_transactions, the_client_library_copies_each_message_once, .timeout = 1
         cluster_build(seed);
         rt_sim_run_for(world.base.sim, 2 * RT_NS_PER_S);
         broker_trouble(copying_start(&world));
-        rt_sim_run_until(world.base.sim, &copied, PATIENCE_S * RT_NS_PER_S);
+        rt_sim_run_until(world.base.sim, &copied, TIMEOUT_S * RT_NS_PER_S);
         if (copying_left())
             rt_sim_fail(world.base.sim, "%u messages are not copied", copying_left());
         rt_sim_run_for(world.base.sim, 30 * RT_NS_PER_S);  // until transactions have timed out

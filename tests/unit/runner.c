@@ -91,20 +91,20 @@ static const struct criterion_suite *suite_of(const struct criterion_test *test)
 
 // The options of a test (.signal, .exit_code, .timeout). Options that a test does not set come from
 // its suite.
-struct wish {
+struct requested {
     int signal;
     int exit_code;
     unsigned timeout_s;
     bool disabled;
 };
 
-static struct wish wish_of(const struct criterion_test *test) {
+static struct requested options_of(const struct criterion_test *test) {
     static const struct criterion_test_extra_data nothing;
     const struct criterion_suite *suite = suite_of(test);
     const struct criterion_test_extra_data *own = test->data;
     const struct criterion_test_extra_data *shared = suite ? suite->data : &nothing;
     double timeout = own->timeout > 0 ? own->timeout : shared->timeout;
-    return (struct wish){
+    return (struct requested){
         .signal = own->signal ? own->signal : shared->signal,
         .exit_code = own->exit_code ? own->exit_code : shared->exit_code,
         .timeout_s = timeout > 0 ? (unsigned)timeout + 1 : TIMEOUT_DEFAULT_S,
@@ -121,7 +121,7 @@ static pid_t start(const struct criterion_test *test) {
     if (getppid() != runner) _exit(1);
     running = test;
     running_suite = suite_of(test);
-    alarm(wish_of(test).timeout_s);
+    alarm(options_of(test).timeout_s);
     test->test();
     exit(failed ? 1 : 0);
 }
@@ -133,11 +133,11 @@ struct run {
     int skipped;
 };
 
-static void write_reason(char *text, size_t size, struct wish wish, int status) {
+static void write_reason(char *text, size_t size, struct requested requested, int status) {
     if (status == STATUS_NOT_RUN) {
         snprintf(text, size, "this kind of test is not supported");
     } else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM) {
-        snprintf(text, size, "no end within %u s", wish.timeout_s);
+        snprintf(text, size, "no end within %u s", requested.timeout_s);
     } else if (WIFSIGNALED(status)) {
         snprintf(text, size, "ended by signal %d", WTERMSIG(status));
     } else {
@@ -146,22 +146,23 @@ static void write_reason(char *text, size_t size, struct wish wish, int status) 
 }
 
 static void tell(struct run *run, const struct criterion_test *test, int status) {
-    struct wish wish = wish_of(test);
+    struct requested requested = options_of(test);
     bool ran = status != STATUS_NOT_RUN;
-    if (wish.disabled || (ran && WIFEXITED(status) && WEXITSTATUS(status) == SKIPPED)) {
+    if (requested.disabled || (ran && WIFEXITED(status) && WEXITSTATUS(status) == SKIPPED)) {
         run->skipped++;
         fprintf(run->tap, "ok - %s::%s # SKIP\n", test->category, test->name);
         return;
     }
-    bool passed = wish.signal ? ran && WIFSIGNALED(status) && WTERMSIG(status) == wish.signal
-                              : ran && WIFEXITED(status) && WEXITSTATUS(status) == wish.exit_code;
+    bool passed = requested.signal
+                      ? ran && WIFSIGNALED(status) && WTERMSIG(status) == requested.signal
+                      : ran && WIFEXITED(status) && WEXITSTATUS(status) == requested.exit_code;
     if (passed) {
         run->passed++;
         fprintf(run->tap, "ok - %s::%s\n", test->category, test->name);
         return;
     }
     char reason[64];
-    write_reason(reason, sizeof reason, wish, status);
+    write_reason(reason, sizeof reason, requested, status);
     run->failed++;
     fprintf(run->tap, "not ok - %s::%s: %s\n", test->category, test->name, reason);
     fprintf(stderr, "[FAIL] %s/%s: %s\n", test->category, test->name, reason);
@@ -222,7 +223,7 @@ static void run_all(struct run *run, struct choice choice, int jobs_max) {
     struct jobs jobs = {0};
     for (struct criterion_test **t = __start_cr_tst; t < __stop_cr_tst; t++) {
         if (!*t || !is_wanted(*t, choice)) continue;
-        if (wish_of(*t).disabled || (*t)->data->kind_ != CR_TEST_NORMAL) {
+        if (options_of(*t).disabled || (*t)->data->kind_ != CR_TEST_NORMAL) {
             tell(run, *t, STATUS_NOT_RUN);
             continue;
         }

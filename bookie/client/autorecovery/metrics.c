@@ -7,7 +7,7 @@
 
 enum { EVERY_MS = 1000 };
 
-#define FIGURE(name, expression)                                    \
+#define STAT(name, expression)                                      \
     static int64_t name(const struct autorecovery *self) {          \
         const struct auditor_stats *a = &self->auditor.stats;       \
         const struct replicator_stats *r = &self->replicator.stats; \
@@ -15,28 +15,28 @@ enum { EVERY_MS = 1000 };
         return (int64_t)(expression);                               \
     }
 
-FIGURE(elected_of, self->auditor.election.is_elected)
-FIGURE(checked_of, a->ledgers)
+STAT(elected_of, self->auditor.election.is_elected)
+STAT(checked_of, a->ledgers)
 // Reported by the elected auditor only, as in BookKeeper, so that a sum over all processes is
 // correct.
-FIGURE(lacking_of, self->auditor.election.is_elected ? r->marked : 0)
-FIGURE(audits_of, a->audits)
-FIGURE(audit_ms_of, a->audit_ns / RT_NS_PER_MS)
-FIGURE(checks_of, a->checks)
-FIGURE(check_ms_of, a->check_ns / RT_NS_PER_MS)
-FIGURE(racks_of, self->auditor.election.is_elected ? self->placement.stats.ledgers : 0)
-FIGURE(rack_checks_of, self->placement.stats.checks)
-FIGURE(rack_check_ms_of, self->placement.stats.check_ns / RT_NS_PER_MS)
-FIGURE(spread_of, r->copied.spread)
-FIGURE(delays_of, a->delays)
-FIGURE(cancelled_of, a->cancelled_delays)
-FIGURE(marks_of, a->marks)
-FIGURE(mended_of, r->ledgers)
-FIGURE(tries_of, r->ledgers + r->failures)
-FIGURE(mend_ms_of, r->busy_ns / RT_NS_PER_MS)
-FIGURE(failures_of, r->failures)
-FIGURE(entries_of, r->copied.entries)
-FIGURE(bytes_of, r->copied.bytes)
+STAT(lacking_of, self->auditor.election.is_elected ? r->marked : 0)
+STAT(audits_of, a->audits)
+STAT(audit_ms_of, a->audit_ns / RT_NS_PER_MS)
+STAT(checks_of, a->checks)
+STAT(check_ms_of, a->check_ns / RT_NS_PER_MS)
+STAT(racks_of, self->auditor.election.is_elected ? self->placement.stats.ledgers : 0)
+STAT(rack_checks_of, self->placement.stats.checks)
+STAT(rack_check_ms_of, self->placement.stats.check_ns / RT_NS_PER_MS)
+STAT(spread_of, r->copied.spread)
+STAT(delays_of, a->delays)
+STAT(cancelled_of, a->cancelled_delays)
+STAT(marks_of, a->marks)
+STAT(mended_of, r->ledgers)
+STAT(tries_of, r->ledgers + r->failures)
+STAT(mend_ms_of, r->busy_ns / RT_NS_PER_MS)
+STAT(failures_of, r->failures)
+STAT(entries_of, r->copied.entries)
+STAT(bytes_of, r->copied.bytes)
 
 #define COUNTER RT_METRIC_COUNTER
 #define GAUGE RT_METRIC_GAUGE

@@ -11,7 +11,7 @@ enum { EVERY_MS = 1000 };
 
 // Those of a shard, of the connections of a loop, or of the bookie; all others are 0. A metric is
 // the sum over all of them.
-struct figures {
+struct stats {
     struct bookie_store_stats store;
     struct bookie_core_stats core;
     struct bookie_server_stats server;
@@ -25,7 +25,7 @@ struct figures {
 struct row {
     const char *name, *help;
     enum rt_metric_kind kind;
-    int64_t (*of)(const struct figures *figures);
+    int64_t (*of)(const struct stats *stats);
 };
 
 struct series {
@@ -34,75 +34,75 @@ struct series {
     uint64_t last;  // value at the last update
 };
 
-#define FIGURE(name, expression)                   \
-    static int64_t name(const struct figures *f) { \
-        return (int64_t)(expression);              \
+#define STAT(name, expression)                   \
+    static int64_t name(const struct stats *f) { \
+        return (int64_t)(expression);            \
     }
 
-FIGURE(status_of, f->status)
-FIGURE(ledgers_of, f->store.ledgers_in_memory)
-FIGURE(dirs_of, f->dirs)
-FIGURE(writable_of, f->writable_dirs)
-FIGURE(journals_of, f->journals)
-FIGURE(shards_of, f->shards)
-FIGURE(write_bytes_of, f->core.add_bytes)
-FIGURE(read_bytes_of, f->core.read_bytes)
-FIGURE(adds_of, f->core.kinds[PROTO_BK_ADD].calls)
-FIGURE(adds_failed_of, f->core.kinds[PROTO_BK_ADD].failures)
-FIGURE(adds_done_of, adds_of(f) - adds_failed_of(f))
-FIGURE(reads_of, f->core.kinds[PROTO_BK_READ].calls)
-FIGURE(reads_failed_of, f->core.kinds[PROTO_BK_READ].failures)
-FIGURE(reads_done_of, reads_of(f) - reads_failed_of(f))
-FIGURE(batch_reads_of, f->core.kinds[PROTO_BK_BATCH_READ].calls)
-FIGURE(forces_of, f->core.kinds[PROTO_BK_FORCE_LEDGER].calls)
-FIGURE(adds_now_of, f->core.adds_in_progress)
-FIGURE(reads_now_of, f->core.reads_in_progress)
-FIGURE(adds_parked_of, f->core.parked)
-FIGURE(rejected_of, f->core.rejected)
-FIGURE(polls_of, f->core.long_polls)
-FIGURE(fences_of, f->core.fences)
-FIGURE(journal_adds_of, f->journal.appends)
-FIGURE(journal_bytes_of, f->journal.bytes)
-FIGURE(journal_batches_of, f->journal.batches)
-FIGURE(journal_queue_of, f->journal.queued_bytes)
-FIGURE(journal_queued_of, f->journal.queued)
-FIGURE(journal_segments_of, f->journal.segments)
-FIGURE(cache_count_of, f->store.write_cache_entries)
-FIGURE(cache_size_of, f->store.write_cache_bytes)
-FIGURE(cache_hits_of, f->store.write_cache_hits)
-FIGURE(read_cache_size_of, f->store.read_cache_bytes)
-FIGURE(read_cache_hits_of, f->store.read_cache_hits)
-FIGURE(disk_reads_of, f->store.disk_reads)
-FIGURE(flushes_of, f->store.flushes)
-FIGURE(flush_bytes_of, f->store.flushed_bytes)
-FIGURE(direct_bytes_of, f->store.direct_bytes)
-FIGURE(extents_of, f->store.flushed_extents)
-FIGURE(index_records_of, f->store.index_records)
-FIGURE(index_bytes_of, f->store.index_bytes)
-FIGURE(corrupt_of, f->store.corrupt_extents)
-FIGURE(files_of, f->store.files)
-FIGURE(file_bytes_of, f->store.file_bytes)
-FIGURE(live_bytes_of, f->store.live_bytes)
-FIGURE(freed_live_of, f->upkeep.freed_bytes - f->upkeep.freed_dead_bytes)
-FIGURE(freed_dead_of, f->upkeep.freed_dead_bytes)
-FIGURE(live_ledgers_of, f->upkeep.ledgers)
-FIGURE(deleted_ledgers_of, f->upkeep.deleted_ledgers)
-FIGURE(majors_of, f->upkeep.majors)
-FIGURE(minors_of, f->upkeep.minors)
-FIGURE(collections_of, f->upkeep.collections + f->upkeep.failed_collections)
-FIGURE(collections_failed_of, f->upkeep.failed_collections)
-FIGURE(collect_ms_of, f->upkeep.collect_ns / RT_NS_PER_MS)
-FIGURE(compact_ms_of, f->upkeep.compact_ns / RT_NS_PER_MS)
-FIGURE(scrubbed_of, f->upkeep.scrubbed_bytes)
-FIGURE(damaged_of, f->upkeep.damaged_ranges)
-FIGURE(doubt_of, f->upkeep.is_in_doubt)
-FIGURE(mended_of, f->upkeep.mended_ranges)
-FIGURE(lost_of, f->upkeep.lost_ranges)
-FIGURE(fetched_of, f->upkeep.fetched_entries)
-FIGURE(connections_of, f->server.connections)
-FIGURE(protocol_errors_of, f->server.protocol_errors)
-FIGURE(total_of, f->space.total_bytes)
-FIGURE(free_of, f->space.free_bytes)
+STAT(status_of, f->status)
+STAT(ledgers_of, f->store.ledgers_in_memory)
+STAT(dirs_of, f->dirs)
+STAT(writable_of, f->writable_dirs)
+STAT(journals_of, f->journals)
+STAT(shards_of, f->shards)
+STAT(write_bytes_of, f->core.add_bytes)
+STAT(read_bytes_of, f->core.read_bytes)
+STAT(adds_of, f->core.kinds[PROTO_BK_ADD].calls)
+STAT(adds_failed_of, f->core.kinds[PROTO_BK_ADD].failures)
+STAT(adds_done_of, adds_of(f) - adds_failed_of(f))
+STAT(reads_of, f->core.kinds[PROTO_BK_READ].calls)
+STAT(reads_failed_of, f->core.kinds[PROTO_BK_READ].failures)
+STAT(reads_done_of, reads_of(f) - reads_failed_of(f))
+STAT(batch_reads_of, f->core.kinds[PROTO_BK_BATCH_READ].calls)
+STAT(forces_of, f->core.kinds[PROTO_BK_FORCE_LEDGER].calls)
+STAT(adds_now_of, f->core.adds_in_progress)
+STAT(reads_now_of, f->core.reads_in_progress)
+STAT(adds_parked_of, f->core.parked)
+STAT(rejected_of, f->core.rejected)
+STAT(polls_of, f->core.long_polls)
+STAT(fences_of, f->core.fences)
+STAT(journal_adds_of, f->journal.appends)
+STAT(journal_bytes_of, f->journal.bytes)
+STAT(journal_batches_of, f->journal.batches)
+STAT(journal_queue_of, f->journal.queued_bytes)
+STAT(journal_queued_of, f->journal.queued)
+STAT(journal_segments_of, f->journal.segments)
+STAT(cache_count_of, f->store.write_cache_entries)
+STAT(cache_size_of, f->store.write_cache_bytes)
+STAT(cache_hits_of, f->store.write_cache_hits)
+STAT(read_cache_size_of, f->store.read_cache_bytes)
+STAT(read_cache_hits_of, f->store.read_cache_hits)
+STAT(disk_reads_of, f->store.disk_reads)
+STAT(flushes_of, f->store.flushes)
+STAT(flush_bytes_of, f->store.flushed_bytes)
+STAT(direct_bytes_of, f->store.direct_bytes)
+STAT(extents_of, f->store.flushed_extents)
+STAT(index_records_of, f->store.index_records)
+STAT(index_bytes_of, f->store.index_bytes)
+STAT(corrupt_of, f->store.corrupt_extents)
+STAT(files_of, f->store.files)
+STAT(file_bytes_of, f->store.file_bytes)
+STAT(live_bytes_of, f->store.live_bytes)
+STAT(freed_live_of, f->upkeep.freed_bytes - f->upkeep.freed_dead_bytes)
+STAT(freed_dead_of, f->upkeep.freed_dead_bytes)
+STAT(live_ledgers_of, f->upkeep.ledgers)
+STAT(deleted_ledgers_of, f->upkeep.deleted_ledgers)
+STAT(majors_of, f->upkeep.majors)
+STAT(minors_of, f->upkeep.minors)
+STAT(collections_of, f->upkeep.collections + f->upkeep.failed_collections)
+STAT(collections_failed_of, f->upkeep.failed_collections)
+STAT(collect_ms_of, f->upkeep.collect_ns / RT_NS_PER_MS)
+STAT(compact_ms_of, f->upkeep.compact_ns / RT_NS_PER_MS)
+STAT(scrubbed_of, f->upkeep.scrubbed_bytes)
+STAT(damaged_of, f->upkeep.damaged_ranges)
+STAT(doubt_of, f->upkeep.is_in_doubt)
+STAT(mended_of, f->upkeep.mended_ranges)
+STAT(lost_of, f->upkeep.lost_ranges)
+STAT(fetched_of, f->upkeep.fetched_entries)
+STAT(connections_of, f->server.connections)
+STAT(protocol_errors_of, f->server.protocol_errors)
+STAT(total_of, f->space.total_bytes)
+STAT(free_of, f->space.free_bytes)
 
 #define COUNTER RT_METRIC_COUNTER
 #define GAUGE RT_METRIC_GAUGE
@@ -218,9 +218,9 @@ static void journals_sum(const struct bookie_shard *shard, struct bookie_journal
     }
 }
 
-static void disks_count(const struct bookie_node *node, struct figures *figures) {
-    const struct bookie_disk *disks = bookie_disks_all(node->disks, &figures->dirs);
-    for (unsigned i = 0; i < figures->dirs; i++) figures->writable_dirs += !disks[i].is_full;
+static void disks_count(const struct bookie_node *node, struct stats *stats) {
+    const struct bookie_disk *disks = bookie_disks_all(node->disks, &stats->dirs);
+    for (unsigned i = 0; i < stats->dirs; i++) stats->writable_dirs += !disks[i].is_full;
 }
 
 static void series_set(struct series *series, enum rt_metric_kind kind, int64_t value) {
@@ -232,40 +232,40 @@ static void series_set(struct series *series, enum rt_metric_kind kind, int64_t 
     series->last = now;
 }
 
-static void figures_add(struct bookie_visit *visit, const struct figures *figures) {
+static void stats_add(struct bookie_visit *visit, const struct stats *stats) {
     struct bookie_metrics *metrics = rt_container_of(visit, struct bookie_metrics, visit);
     for (size_t i = 0; i < ROW_COUNT; i++) {
-        int64_t value = rows[i].of(figures);
+        int64_t value = rows[i].of(stats);
         metrics->sums[i] =
             rows[i].of == doubt_of ? metrics->sums[i] || value : metrics->sums[i] + value;
     }
 }
 
 static void shard_read(struct bookie_visit *visit, struct bookie_shard *shard) {
-    struct figures figures = {.store = bookie_store_stats(shard->store),
-                              .core = bookie_core_stats(shard->core),
-                              .upkeep = bookie_upkeep_status(shard->upkeep),
-                              .shards = 1};
-    journals_sum(shard, &figures.journal);
-    figures_add(visit, &figures);
+    struct stats stats = {.store = bookie_store_stats(shard->store),
+                          .core = bookie_core_stats(shard->core),
+                          .upkeep = bookie_upkeep_status(shard->upkeep),
+                          .shards = 1};
+    journals_sum(shard, &stats.journal);
+    stats_add(visit, &stats);
     bookie_latency_metrics_measure(rt_container_of(visit, struct bookie_metrics, visit)->latencies,
                                    shard);
 }
 
 static void loop_read(struct bookie_visit *visit, struct rt_loop *loop) {
-    figures_add(visit, &(struct figures){.server = bookie_server_stats(visit->node->server, loop)});
+    stats_add(visit, &(struct stats){.server = bookie_server_stats(visit->node->server, loop)});
 }
 
 static void visited(struct bookie_visit *visit) {
     struct bookie_metrics *metrics = rt_container_of(visit, struct bookie_metrics, visit);
     const struct bookie_node *node = metrics->node;
     if (metrics->is_stopped) return;
-    struct figures figures = {.space = bookie_disks_space(node->disks),
-                              .journals = node->options.config->journal_count};
-    disks_count(node, &figures);
+    struct stats stats = {.space = bookie_disks_space(node->disks),
+                          .journals = node->options.config->journal_count};
+    disks_count(node, &stats);
     bool registered = node->registrar && bookie_registrar_is_registered(node->registrar);
-    figures.status = registered ? !bookie_node_is_read_only(node) : -1;
-    figures_add(visit, &figures);
+    stats.status = registered ? !bookie_node_is_read_only(node) : -1;
+    stats_add(visit, &stats);
     for (size_t i = 0; i < ROW_COUNT; i++) {
         series_set(&metrics->series[i], rows[i].kind, metrics->sums[i]);
         metrics->sums[i] = 0;

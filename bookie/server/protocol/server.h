@@ -52,7 +52,7 @@ struct bookie_server_stats {
     uint64_t connections, connections_opened, connections_refused, requests, responses, bytes_in,
         bytes_out, protocol_errors;
 };
-// Called on `loop`, which may be any loop. Returns the figures of the connections on that loop.
+// Called on `loop`, which may be any loop. Returns the statistics of the connections on that loop.
 struct bookie_server_stats bookie_server_stats(const struct bookie_server *server,
                                                const struct rt_loop *loop);
 

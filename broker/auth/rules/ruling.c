@@ -144,7 +144,7 @@ static struct broker_ruling topic_ask(struct query query, const struct broker_na
     query.name = broker_name_base_local(topic);
     struct broker_ruling ruling = topic_denial(query, query.name);
     const enum broker_half_role half = broker_half_role_of(topic, &query.name);
-    if (!ruling.rule && (half == BROKER_HALF_COMPANION || half == BROKER_HALF_LETTERS)) {
+    if (!ruling.rule && (half == BROKER_HALF_STAGING || half == BROKER_HALF_LETTERS)) {
         ruling = topic_denial(query, query.name);
         if (query.operation == BROKER_OP_READ) query.operation = BROKER_OP_WRITE;
         if (!ruling.rule) ruling = topic_denial(query, query.name);

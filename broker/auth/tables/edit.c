@@ -12,7 +12,7 @@
 #include "runtime/utf8.h"
 
 enum {
-    LANES = 8,  // buckets that are written at a time
+    WORKERS = 8,  // buckets that are written at a time
     TRIES_MAX = 100,
     CHECK_S = 5,
     SILENT_CHECKS_MAX = 6,  // without progress, while the metadata service is connected
@@ -38,7 +38,7 @@ struct batch {
     bool is_done;
 };
 
-struct lane {
+struct worker {
     struct table_editor *editor;
     struct batch *batch;  // NULL: unused
     struct meta_record_op op;
@@ -65,8 +65,8 @@ struct table_editor {
 
     struct batch *batches;
     size_t batch_count, batch_at, batches_left;
-    struct lane lanes[LANES];
-    unsigned lane_count;
+    struct worker workers[WORKERS];
+    unsigned worker_count;
     size_t room;  // for how many bytes the table may grow in this attempt
 };
 
@@ -101,8 +101,8 @@ static void editor_fail(struct table_editor *self, rt_err err) {
     self->err = err;
     broker_tables_sync_cancel(&self->sync);
     if (self->is_asking) meta_record_cancel(&self->op);
-    for (unsigned i = 0; i < LANES; i++) {
-        if (self->lanes[i].batch) meta_record_cancel(&self->lanes[i].op);
+    for (unsigned i = 0; i < WORKERS; i++) {
+        if (self->workers[i].batch) meta_record_cancel(&self->workers[i].op);
     }
     rt_timer_after(&self->step, 0);
 }
@@ -274,12 +274,12 @@ static void batch_merge(struct merging *merging, const struct batch *batch) {
 
 // WRITING
 
-static void lane_end(struct lane *lane, rt_err err) {
-    struct table_editor *self = lane->editor;
-    lane->batch->is_done = !err;
+static void worker_end(struct worker *worker, rt_err err) {
+    struct table_editor *self = worker->editor;
+    worker->batch->is_done = !err;
     self->batches_left -= !err;
-    lane->batch = NULL;
-    self->lane_count--;
+    worker->batch = NULL;
+    self->worker_count--;
     self->silent_checks = 0;
     if (err && err != RT_EAGAIN) editor_fail(self, err);
     rt_timer_after(&self->step, 0);
@@ -287,11 +287,11 @@ static void lane_end(struct lane *lane, rt_err err) {
 
 // The record of 0.3 is deleted last, so that the user exists at every moment.
 static void former_delete_next(struct meta_record_op *op, rt_err err) {
-    struct lane *lane = rt_container_of(op, struct lane, op);
-    struct table_editor *self = lane->editor;
-    if (self->err || (err && err != RT_ENOTFOUND)) return lane_end(lane, err ? err : self->err);
-    while (!self->edit->is_dry_run && lane->former_at < lane->batch->count) {
-        const struct place *place = &lane->batch->places[lane->former_at++];
+    struct worker *worker = rt_container_of(op, struct worker, op);
+    struct table_editor *self = worker->editor;
+    if (self->err || (err && err != RT_ENOTFOUND)) return worker_end(worker, err ? err : self->err);
+    while (!self->edit->is_dry_run && worker->former_at < worker->batch->count) {
+        const struct place *place = &worker->batch->places[worker->former_at++];
         struct rt_buf path = {0};
         if (!place->deletes_former) continue;
         rt_buf_print(&path, TABLES_FORMER_USERS_PATH "/");
@@ -300,37 +300,38 @@ static void former_delete_next(struct meta_record_op *op, rt_err err) {
         meta_record_delete(self->tables->records, op, rt_buf_bytes(&path), -1, former_delete_next);
         return rt_buf_fini(&path);
     }
-    lane_end(lane, RT_OK);
+    worker_end(worker, RT_OK);
 }
 
 static void on_written(struct meta_record_op *op, rt_err err) {
     if (!err) return former_delete_next(op, RT_OK);
     bool is_conflict = err == RT_EEXIST || err == RT_ENOTFOUND;
-    lane_end(rt_container_of(op, struct lane, op), is_conflict ? RT_EAGAIN : err);
+    worker_end(rt_container_of(op, struct worker, op), is_conflict ? RT_EAGAIN : err);
 }
 
 // Returns false if the write needs no check of another bucket. Users of 0.3 may have no bucket.
-static bool condition_make(struct lane *lane, const struct broker_table *table) {
-    struct table_editor *self = lane->editor;
+static bool condition_make(struct worker *worker, const struct broker_table *table) {
+    struct table_editor *self = worker->editor;
     const struct broker_table_edit *edit = self->edit;
     if (!table || !edit->relied_on.size) return false;
     const unsigned number = bucket_number(edit->kind, edit->relied_on);
     const struct bucket *bucket = table->buckets[number];
-    if (number == lane->batch->places->bucket || !bucket || bucket->version < 0) return false;
+    if (number == worker->batch->places->bucket || !bucket || bucket->version < 0) return false;
     struct rt_buf path = {0};
     bucket_path(edit->kind, edit->space, self->id, number, &path);
-    lane->changes[1] = (struct meta_record_arguments){
+    worker->changes[1] = (struct meta_record_arguments){
         META_RECORD_CHECK, rt_arena_copy(&self->arena, rt_buf_bytes(&path)),
         .version = bucket->version};
     rt_buf_fini(&path);
     return true;
 }
 
-static void bucket_write(struct lane *lane, const struct broker_table *table,
+static void bucket_write(struct worker *worker, const struct broker_table *table,
                          const struct bucket *bucket, struct rt_bytes record) {
-    struct table_editor *self = lane->editor;
+    struct table_editor *self = worker->editor;
     struct rt_buf path = {0};
-    bucket_path(self->edit->kind, self->edit->space, self->id, lane->batch->places->bucket, &path);
+    bucket_path(self->edit->kind, self->edit->space, self->id, worker->batch->places->bucket,
+                &path);
     struct meta_record_arguments change = {META_RECORD_CREATE, rt_buf_bytes(&path), record,
                                            .version = -1};
     if (bucket && bucket->version >= 0) {
@@ -339,13 +340,13 @@ static void bucket_write(struct lane *lane, const struct broker_table *table,
         change.made_zxid = bucket->made_zxid;
     }
     self->has_written = true;
-    if (condition_make(lane, table)) {
+    if (condition_make(worker, table)) {
         change.path = rt_arena_copy(&self->arena, change.path);
         change.data = rt_arena_copy(&self->arena, change.data);
-        lane->changes[0] = change;
-        meta_records_commit(self->tables->records, &lane->op, lane->changes, 2, on_written);
+        worker->changes[0] = change;
+        meta_records_commit(self->tables->records, &worker->op, worker->changes, 2, on_written);
     } else {
-        meta_record_change(self->tables->records, &lane->op, &change, on_written);
+        meta_record_change(self->tables->records, &worker->op, &change, on_written);
     }
     rt_buf_fini(&path);
 }
@@ -354,20 +355,20 @@ static void batch_start(struct table_editor *self, struct batch *batch) {
     const struct broker_table *table =
         tables_lookup(self->tables->published, self->edit->kind, self->edit->space);
     struct merging merging = {.editor = self};
-    struct lane *lane = self->lanes;
+    struct worker *worker = self->workers;
     if (table && strcmp(table->id, self->id) == 0)
         merging.bucket = table->buckets[batch->places->bucket];
     if ((table && table->is_damaged) || (merging.bucket && merging.bucket->is_damaged))
         return editor_fail(self, RT_ECORRUPT);
-    while (lane->batch) lane++;
-    *lane = (struct lane){.editor = self, .batch = batch};
-    self->lane_count++;
+    while (worker->batch) worker++;
+    *worker = (struct worker){.editor = self, .batch = batch};
+    self->worker_count++;
     self->edit->relied_on = RT_BYTES(NULL, 0);
     batch_merge(&merging, batch);
     if (merging.has_changed && !self->edit->is_dry_run)
-        bucket_write(lane, table, merging.bucket, rt_buf_bytes(&merging.record));
+        bucket_write(worker, table, merging.bucket, rt_buf_bytes(&merging.record));
     else
-        former_delete_next(&lane->op, RT_OK);
+        former_delete_next(&worker->op, RT_OK);
     rt_buf_fini(&merging.record);
 }
 
@@ -479,18 +480,18 @@ static void editor_begin(struct table_editor *self) {
 static void on_step(struct rt_timer *timer) {
     struct table_editor *self = rt_container_of(timer, struct table_editor, step);
     if (self->err) {
-        if (!self->is_asking && !self->lane_count) editor_end(self);
+        if (!self->is_asking && !self->worker_count) editor_end(self);
         return;
     }
     if (!self->has_begun) return editor_begin(self);
     while (self->batch_at < self->batch_count && self->batches[self->batch_at].is_done)
         self->batch_at++;
     if (self->batch_at < self->batch_count) {
-        if (self->lane_count == LANES) return;
+        if (self->worker_count == WORKERS) return;
         rt_timer_after(timer, 0);
         return batch_start(self, &self->batches[self->batch_at++]);
     }
-    if (self->lane_count) return;
+    if (self->worker_count) return;
     if (self->batches_left || self->has_written) return attempt_start(self);
     editor_end(self);
 }

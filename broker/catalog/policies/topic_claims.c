@@ -2,7 +2,7 @@
 
 #include "runtime/accounts/quota.h"
 
-enum { CLAIM_POLL_MS = 50, CLAIM_PATIENCE_MS = 6000 };
+enum { CLAIM_POLL_MS = 50, CLAIM_TIMEOUT_MS = 6000 };
 
 const char broker_tenant_has_no_topics[] = "The tenant's limit of topics would be exceeded";
 
@@ -41,7 +41,7 @@ static void claim_decide(struct rt_timer *timer) {
         return claim_end(claim, RT_OK, NULL);
     if (quota.measured_ns > claim->began_ns && quota.measured + claim->count > quota.limit)
         return claim_end(claim, RT_EACCESS, broker_tenant_has_no_topics);
-    if (rt_loop_now(timer->loop) - claim->began_ns > CLAIM_PATIENCE_MS * RT_NS_PER_MS)
+    if (rt_loop_now(timer->loop) - claim->began_ns > CLAIM_TIMEOUT_MS * RT_NS_PER_MS)
         return claim_end(claim, RT_EAGAIN, "The tenant's topics have not been counted yet");
     rt_timer_after(timer, CLAIM_POLL_MS * RT_NS_PER_MS);
 }

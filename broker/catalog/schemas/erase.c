@@ -36,20 +36,20 @@ static void erase_next(struct broker_schema_erasing *op) {
     meta_record_change(op->context->records, &op->record, &deletion, on_erased);
 }
 
-// COMPANIONS. Their producers and open messages name versions of the target's schemas, also while
-// the target is deleted for being unused.
+// STAGING TOPICS. Their producers and open messages name versions of the target's schemas, also
+// while the target is deleted for being unused.
 
-static void companion_find(struct broker_schema_erasing *op);
+static void staging_find(struct broker_schema_erasing *op);
 
-static void on_companion(struct meta_record_op *record, rt_err err) {
+static void on_staging(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
-    if (err == RT_ENOTFOUND) return companion_find(op);
+    if (err == RT_ENOTFOUND) return staging_find(op);
     erase_end(op, err);
 }
 
-// Appends the path of its log if the listed companion has these schemas.
-static void companion_path(const struct broker_schema_erasing *op, struct rt_bytes encoded,
-                           struct rt_buf *log) {
+// Appends the path of its log if the listed staging topic has these schemas.
+static void staging_path(const struct broker_schema_erasing *op, struct rt_bytes encoded,
+                         struct rt_buf *log) {
     struct rt_buf full = {0}, path = {0};
     struct broker_name name;
     if (!broker_name_decode(encoded, &full) && !broker_name_parse(rt_buf_bytes(&full), &name) &&
@@ -65,22 +65,22 @@ static void companion_path(const struct broker_schema_erasing *op, struct rt_byt
     rt_buf_fini(&path);
 }
 
-static void companion_find(struct broker_schema_erasing *op) {
+static void staging_find(struct broker_schema_erasing *op) {
     struct rt_buf log = {0};
-    while (op->companion_count && !log.size)
-        companion_path(op, op->companions[--op->companion_count], &log);
+    while (op->staging_count && !log.size)
+        staging_path(op, op->staging_topics[--op->staging_count], &log);
     if (!log.size) return erase_next(op);
     meta_record_read(op->context->records, &op->record, rt_buf_bytes(&log), &op->arena, NULL,
-                     on_companion);
+                     on_staging);
     rt_buf_fini(&log);
 }
 
-static void on_companions(struct meta_record_op *record, rt_err err) {
+static void on_staging_topics(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
     if (err && err != RT_ENOTFOUND) return erase_end(op, err);
-    op->companions = record->names;
-    op->companion_count = err ? 0 : record->name_count;
-    companion_find(op);
+    op->staging_topics = record->names;
+    op->staging_count = err ? 0 : record->name_count;
+    staging_find(op);
 }
 
 // THE LOCATOR
@@ -94,7 +94,7 @@ static void on_locator(struct meta_record_op *record, rt_err err) {
         op->locator.version_count = 0;
     if (!op->deleted) return erase_next(op);
     meta_record_list(op->context->records, &op->record, RT_BYTES_LITERAL(BROKER_HALF_LIST_PATH),
-                     &op->arena, NULL, on_companions);
+                     &op->arena, NULL, on_staging_topics);
 }
 
 static void record_read(struct broker_schema_erasing *op, const char *path,
@@ -114,8 +114,8 @@ void broker_schema_erase(const struct managed_context *context, struct broker_sc
     record_read(op, op->path, on_locator);
 }
 
-// THE PERSISTENT TWIN of a non-persistent topic, or the target of a companion: the record of its
-// partitions, then its log
+// THE PERSISTENT TWIN of a non-persistent topic, or the target of a staging topic: the record of
+// its partitions, then its log
 
 static void on_twin(struct meta_record_op *record, rt_err err) {
     struct broker_schema_erasing *op = erasing_of(record);
@@ -145,7 +145,7 @@ void broker_schema_erase_of(const struct managed_context *context, struct broker
     rt_buf_fini(&id);
     op->deleted = rt_arena_text(&op->arena, topic->full);
     struct broker_name twin = *topic;
-    if (broker_name_is_companion(topic))
+    if (broker_name_is_staging(topic))
         (void)broker_half_role_of(topic, &twin.local);
     else if (topic->is_persistent)
         return record_read(op, op->path, on_locator);

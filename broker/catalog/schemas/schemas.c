@@ -13,7 +13,7 @@
 void broker_schema_id(const struct broker_name *topic, struct rt_buf *id) {
     static const char partition[] = "-partition-";
     struct rt_bytes local = topic->local;
-    if (broker_name_is_companion(topic)) (void)broker_half_role_of(topic, &local);
+    if (broker_name_is_staging(topic)) (void)broker_half_role_of(topic, &local);
     if (topic->partition >= 0) {
         size_t end = local.size;
         while (end && local.data[end - 1] != '-') end--;

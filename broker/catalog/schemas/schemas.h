@@ -40,7 +40,7 @@ struct broker_schema_rule broker_schema_rule_of(const struct broker_settings *se
                                                 const struct broker_name *topic);
 
 // Returns the id in the registry, which all partitions of a topic share: tenant/namespace/topic,
-// with the name of the topic encoded. A companion has the id of its target
+// with the name of the topic encoded. A staging topic has the id of its target
 // (broker/names/staging_topics.h).
 void broker_schema_id(const struct broker_name *topic, struct rt_buf *id);
 
@@ -126,8 +126,8 @@ struct broker_schema_erasing {
     char *path;
     char *twin_log;  // the path of a persistent topic of the same name, until it was read
     char *deleted;   // the full name of the deleted topic; NULL: no other topic keeps the schemas
-    const struct rt_bytes *companions;  // encoded names that are still to be looked at
-    size_t companion_count;
+    const struct rt_bytes *staging_topics;  // encoded names that are still to be looked at
+    size_t staging_count;
     struct rt_arena arena;
     struct proto_schema_locator locator;
     int64_t made_zxid;  // of the locator
@@ -139,7 +139,7 @@ void broker_schema_erase(const struct managed_context *context, struct broker_sc
                          struct rt_bytes id, broker_schema_erased_fn *done);
 // The same for a topic that was deleted. A non-persistent topic shares its schemas with the
 // persistent one of the same name; if that exists, its stored messages need them, and they stay.
-// Likewise a target and its companions share their schemas until the last of them is deleted.
+// Likewise a target and its staging topics share their schemas until the last of them is deleted.
 void broker_schema_erase_of(const struct managed_context *context, struct broker_schema_erasing *op,
                             const struct broker_name *topic, broker_schema_erased_fn *done);
 

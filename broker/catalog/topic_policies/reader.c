@@ -96,9 +96,9 @@ static void reader_fail(struct policy_reader *reader, const char *why) {
 // The last message never arrives if a compaction has removed it after the reader was told of it.
 void policy_reader_check(struct policy_space *space) {
     struct policy_reader *reader = space->reader;
-    const uint64_t patience_ns = space->all->options.timeout_ms * RT_NS_PER_MS / 2;
+    const uint64_t timeout_ns = space->all->options.timeout_ms * RT_NS_PER_MS / 2;
     if (reader && reader->awaits_message &&
-        rt_loop_now(space->all->loop) - reader->awaits_ns >= patience_ns)
+        rt_loop_now(space->all->loop) - reader->awaits_ns >= timeout_ns)
         reader_fail(reader, "a message does not arrive");
 }
 

@@ -4,7 +4,7 @@
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-enum { NAME_SIZE_MAX = 4096, MOVE_PATIENCE_MS = 2000 };
+enum { NAME_SIZE_MAX = 4096, MOVE_TIMEOUT_MS = 2000 };
 
 // CREATION AND REMOVAL
 
@@ -26,7 +26,7 @@ struct owned *owned_find(const struct broker_owners *owners, struct rt_bytes spa
 }
 
 static void owned_free(struct owned *owned) {
-    if (owned->owners->ways) rt_timer_cancel(&owned->patience);
+    if (owned->owners->ways) rt_timer_cancel(&owned->timeout);
     rt_arena_fini(&owned->arena);
     rt_free(owned);
 }
@@ -175,7 +175,7 @@ void owned_leave(struct owned *owned) {
 
 static void record_deleted(struct owned *owned) {
     if (!owned->eviction.moves || owned->owners->is_stopping) return owned_over(owned);
-    rt_timer_after(&owned->moving, MOVE_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&owned->moving, MOVE_TIMEOUT_MS * RT_NS_PER_MS);
     owned_released(owned);
 }
 
@@ -392,7 +392,7 @@ struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
     rt_list_init(&owned->releases);
     rt_timer_init(&owned->moving, owners->loop, moving_fire, "broker.bundle_moving");
     if (owners->ways)
-        rt_timer_init(&owned->patience, owners->loop, owners->ways->patience,
+        rt_timer_init(&owned->timeout, owners->loop, owners->ways->timeout,
                       "broker.bundle_patience");
     HASH_ADD_STR(owners->items, name, owned);
     return owned;

@@ -4,17 +4,17 @@
 
 enum { RETRY_MS = 1000 };
 
-enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_claim_sight *sight,
+enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_claim_view *view,
                                          enum broker_claim_state *state) {
-    bool is_ours = sight->is_there && (sight->is_own || sight->is_former);
+    bool is_ours = view->is_there && (view->is_own || view->is_former);
     if (!is_wanted) {
         *state = BROKER_CLAIM_GONE;
         return is_ours ? CLAIM_DELETES : CLAIM_RESTS;
     }
-    if (!sight->is_there) return CLAIM_CREATES;
-    if (sight->is_own) {
+    if (!view->is_there) return CLAIM_CREATES;
+    if (view->is_own) {
         *state = BROKER_CLAIM_HELD;
-        return sight->is_current ? CLAIM_RESTS : CLAIM_WRITES;
+        return view->is_current ? CLAIM_RESTS : CLAIM_WRITES;
     }
     if (is_ours) return CLAIM_DELETES;
     *state = BROKER_CLAIM_TAKEN;
@@ -88,12 +88,12 @@ static void on_look(struct meta_record_op *op, rt_err err) {
     enum broker_claim_state state = claim->state;
     if (step_end(claim)) return;
     if (is_trouble(err)) return look_later(claim);
-    const struct broker_claim_sight sight = {
+    const struct broker_claim_view view = {
         .is_there = !err,
         .is_own = !err && op->is_own,
         .is_former = !err && !op->is_own && claim->is_former(claim, op),
         .is_current = !err && rt_bytes_equal(op->data, rt_buf_bytes(&claim->record))};
-    enum broker_claim_move move = broker_claim_next(claim->is_wanted, &sight, &state);
+    enum broker_claim_move move = broker_claim_next(claim->is_wanted, &view, &state);
     if (move)
         act(claim, move);
     else

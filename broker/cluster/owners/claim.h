@@ -18,14 +18,14 @@ enum broker_claim_state {
 };
 
 // What was read at the path of the record. broker_claim_next decides from it what to do next. Pure.
-struct broker_claim_sight {
+struct broker_claim_view {
     bool is_there;
     bool is_own;      // created by this session
     bool is_former;   // created by a former session or process of this broker
     bool is_current;  // its content is what it should be
 };
 enum broker_claim_move { CLAIM_RESTS, CLAIM_CREATES, CLAIM_WRITES, CLAIM_DELETES };
-enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_claim_sight *sight,
+enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_claim_view *view,
                                          enum broker_claim_state *state);
 
 struct broker_claim {

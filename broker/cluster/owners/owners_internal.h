@@ -31,7 +31,7 @@ struct owned {
     bool is_unwanted;          // give it up as soon as it is held
     bool is_divided;           // it was split, and new bundles replace it
     bool is_over;              // removed from the table, being closed
-    struct rt_timer patience;  // with an ownership table: until waiting questions fail
+    struct rt_timer timeout;   // with an ownership table: until waiting questions fail
     struct rt_timer moving;    // armed while it is free for a given broker to take
     // With an ownership table: version of the row that assigns it, which is on its way.
     int64_t asked_version;
@@ -148,7 +148,7 @@ struct owned_ways {
     void (*decide)(struct owned *owned);   // answers questions if that is possible now
     void (*evicted)(struct owned *owned);  // its topics are closed
     void (*release)(struct owned *owned, const char *to);  // `to`: NULL: any broker
-    void (*patience)(struct rt_timer *timer);              // questions have waited too long
+    void (*timeout)(struct rt_timer *timer);               // questions have waited too long
     // The namespace has other bundles now, or none.
     void (*rebound)(struct owned *owned, bool has_bundles);
     // Whether this broker serves the topics of the leader, and which broker does.
@@ -163,7 +163,7 @@ struct owned_ways {
 void unit_decide(struct owned *owned);
 void unit_evicted(struct owned *owned);
 void unit_release(struct owned *owned, const char *to);
-void unit_patience(struct rt_timer *timer);
+void unit_timeout(struct rt_timer *timer);
 void unit_rebound(struct owned *owned, bool has_bundles);
 void unit_leave(struct owned *owned);  // this broker stops
 void unit_rejoin(struct broker_owners *owners);

@@ -13,7 +13,7 @@
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-enum { PATIENCE_MS = 30000 };
+enum { TIMEOUT_MS = 30000 };
 
 static bool is_self(const struct broker_owners *owners, const char *id) {
     return id && strcmp(id, owners->registration.id) == 0;
@@ -27,8 +27,8 @@ static void put(struct broker_owners *owners, const char *name, struct broker_un
 
 static void abandon_if_obsolete(struct owned *owned);
 
-void unit_patience(struct rt_timer *timer) {
-    struct owned *owned = rt_container_of(timer, struct owned, patience);
+void unit_timeout(struct rt_timer *timer) {
+    struct owned *owned = rt_container_of(timer, struct owned, timeout);
     if (owned->state == OWNED_LOOKING) return owned_fail(owned, RT_ETIMEDOUT);
     owned_refuse(owned, RT_ETIMEDOUT);
     if (owned->state != OWNED_HELD) return;
@@ -74,8 +74,8 @@ void unit_decide(struct owned *owned) {
     if (owned->state == OWNED_HELD || rt_list_is_empty(&owned->waiting)) return;
     // The table of a broker that is cut off may never name the next owner.
     if (owners->is_aside && (!units->is_known || is_self(owners, owner))) return owned_refer(owned);
-    if (!rt_timer_is_armed(&owned->patience))
-        rt_timer_after(&owned->patience, PATIENCE_MS * RT_NS_PER_MS);
+    if (!rt_timer_is_armed(&owned->timeout))
+        rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     if (!units->is_known || !broker_peers_can_choose(&owners->peers)) return;
     const struct broker_peer *peer = owner ? broker_peers_find(&owners->peers, owner) : NULL;
     if (peer && !is_self(owners, owner)) {
@@ -163,7 +163,7 @@ void unit_evicted(struct owned *owned) {
 
 void unit_release(struct owned *owned, const char *to) {
     struct broker_owners *owners = owned->owners;
-    rt_timer_after(&owned->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     put(owners, owned->name,
         (struct broker_unit){
             .state = BROKER_UNIT_RELEASING, .to = to, .from = owners->registration.id});
@@ -266,12 +266,12 @@ static void on_free(struct owned *owned) {
     unit_decide(owned);
 }
 
-// The topics stay open if this broker has their real bundle. The row may get lost, so unit_patience
+// The topics stay open if this broker has their real bundle. The row may get lost, so unit_timeout
 // looks again.
 static void abandon_if_obsolete(struct owned *owned) {
     if (!is_obsolete(owned)) return;
     if (!is_part(owned)) return unit_release(owned, NULL);
-    rt_timer_after(&owned->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     broker_units_remove(owned->owners->table.units, owned->name);
 }
 

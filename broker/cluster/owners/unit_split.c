@@ -13,8 +13,8 @@
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-// PATIENCE_MS: for a row to count. ANSWER_MS: after that. RETRY_MS: when a step has failed.
-enum { PATIENCE_MS = 10000, ANSWER_MS = 30000, RETRY_MS = 1000 };
+// TIMEOUT_MS: for a row to count. ANSWER_MS: after that. RETRY_MS: when a step has failed.
+enum { TIMEOUT_MS = 10000, ANSWER_MS = 30000, RETRY_MS = 1000 };
 
 struct unit_split {
     struct broker_owners *owners;
@@ -28,7 +28,7 @@ struct unit_split {
     struct meta_record_op op;
     struct rt_arena arena;
     struct rt_timer timer;     // until a step is repeated
-    struct rt_timer patience;  // until `asked` is answered
+    struct rt_timer timeout;   // until `asked` is answered
     rt_err refusal;            // of the write
     bool has_parts;            // each part has a row
     bool is_busy;              // `op` is under way
@@ -59,7 +59,7 @@ static void answer(struct broker_owners *owners, struct broker_split *asked, rt_
 static void tell(struct unit_split *split, rt_err err) {
     if (split->asked) answer(split->owners, split->asked, err);
     split->asked = NULL;
-    rt_timer_cancel(&split->patience);
+    rt_timer_cancel(&split->timeout);
 }
 
 static void split_end(struct unit_split *split, rt_err err) {
@@ -235,7 +235,7 @@ static void parts_check(struct unit_split *split, bool writes) {
     }
     split->has_parts = has_all;
     if (has_all) return bounds_get(split);
-    if (writes) rt_timer_after(&split->timer, PATIENCE_MS * RT_NS_PER_MS);
+    if (writes) rt_timer_after(&split->timer, TIMEOUT_MS * RT_NS_PER_MS);
 }
 
 static void split_fire(struct rt_timer *timer) {
@@ -245,8 +245,8 @@ static void split_fire(struct rt_timer *timer) {
 }
 
 // The split itself goes on, unless its row was lost.
-static void patience_fire(struct rt_timer *timer) {
-    struct unit_split *split = rt_container_of(timer, struct unit_split, patience);
+static void timeout_fire(struct rt_timer *timer) {
+    struct unit_split *split = rt_container_of(timer, struct unit_split, timeout);
     if (split->parts)
         tell(split, RT_ETIMEDOUT);
     else
@@ -260,7 +260,7 @@ static struct unit_split *split_new(struct broker_owners *owners, const char *na
     split->wait.done = on_bounds;
     rt_list_init(&split->wait.link);
     rt_timer_init(&split->timer, owners->loop, split_fire, "broker.split");
-    rt_timer_init(&split->patience, owners->loop, patience_fire, "broker.split_patience");
+    rt_timer_init(&split->timeout, owners->loop, timeout_fire, "broker.split_patience");
     (void)unit_name_read(split->name, &split->space, &split->range);  // checked by the caller
     rt_list_push_back(&owners->splits, &split->link);
     return split;
@@ -281,7 +281,7 @@ void unit_split_changed(struct broker_owners *owners, const char *name,
     if (!split) split = split_new(owners, name);
     if (split->parts) return;
     split->parts = unit->parts ? json_incref((json_t *)unit->parts) : json_object();
-    if (split->asked) rt_timer_after(&split->patience, ANSWER_MS * RT_NS_PER_MS);
+    if (split->asked) rt_timer_after(&split->timeout, ANSWER_MS * RT_NS_PER_MS);
     parts_check(split, true);
 }
 
@@ -326,7 +326,7 @@ bool broker_owners_split(struct broker_owners *owners, struct rt_bytes space,
     }
     struct unit_split *split = split_new(owners, owned->name);
     split->asked = asked;
-    rt_timer_after(&split->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&split->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     put(owners, owned->name,
         (struct broker_unit){
             .state = BROKER_UNIT_SPLITTING, .from = owners->registration.id, .parts = parts});

@@ -171,9 +171,9 @@ static struct broker_load_member *place_after(const struct broker_load_bundle *b
 }
 
 // Returns the poorest broker that is far below `from` and may have a part of the bundle.
-static struct broker_load_member *taker_of(struct levelling *self,
-                                           const struct broker_load_bundle *bundle,
-                                           const struct broker_load_member *from) {
+static struct broker_load_member *recipient_of(struct levelling *self,
+                                               const struct broker_load_bundle *bundle,
+                                               const struct broker_load_member *from) {
     const struct broker_load_plan *plan = self->plan;
     struct broker_load_member *best = NULL, *to = plan->cluster->members;
     for (; to; to = to->hh.next) {
@@ -200,7 +200,7 @@ static void split_plan(struct levelling *self, struct broker_load_bundle *bundle
                        struct broker_load_member *from) {
     struct broker_load_plan *plan = self->plan;
     if (bundle->share <= GRAIN && (self->is_partial || from->has.is_settled)) return;
-    const struct broker_load_member *to = taker_of(self, bundle, from);
+    const struct broker_load_member *to = recipient_of(self, bundle, from);
     if (!to) return;
     double gap = from->has.share - to->has.share;
     const struct broker_load_grain grain = {.wanted = smaller(GRAIN, gap / 2) / bundle->share,

@@ -6,7 +6,7 @@
 
 #include "broker/cluster/placement/weights.h"
 
-#define PATIENCE_NS (UINT64_C(600) * 1000000000)
+#define TIMEOUT_NS (UINT64_C(600) * 1000000000)
 #define AWAITED_NS (UINT64_C(15) * 1000000000)
 #define MIB (1024.0 * 1024)
 
@@ -43,7 +43,7 @@ size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
     size_t count = 0;
     for (struct broker_load_bundle *bundle = cluster->bundles; bundle && count < count_max;
          bundle = bundle->hh.next) {
-        bool is_recent = bundle->split_ns && now_ns - bundle->split_ns < PATIENCE_NS;
+        bool is_recent = bundle->split_ns && now_ns - bundle->split_ns < TIMEOUT_NS;
         bool is_known = bundle->at && bundle->is_reported && !bundle->is_promised && !is_recent;
         const char *reason = is_known ? reason_of(bundle, settings, arena) : NULL;
         for (size_t i = 0; i < count && reason; i++) {

@@ -179,11 +179,14 @@ bool admin_is_denied(const struct admin_call *call, enum broker_action action,
 // Rules that cannot be read hide the group.
 bool admin_sees_subscription(const struct admin_call *call, const struct broker_name *topic,
                              struct rt_bytes subscription) {
-    struct broker_access_request wish;
-    if (!broker_group_description_wish(topic, subscription, &wish)) return true;
+    struct broker_access_request access_request;
+    if (!broker_group_description_access(topic, subscription, &access_request)) return true;
     const struct broker_authority by = broker_auth_authority(call->site->auth);
-    const struct broker_asking asking = {
-        {call->role, call->proxy}, call->lists, call->tenant_record, call->space_record, &wish};
+    const struct broker_asking asking = {{call->role, call->proxy},
+                                         call->lists,
+                                         call->tenant_record,
+                                         call->space_record,
+                                         &access_request};
     return admin_is_superuser(call) || !broker_decide(&by, &asking).err;
 }
 
@@ -201,9 +204,10 @@ void admin_subscriptions_filter(const struct admin_call *call, const struct brok
 bool admin_rules_are_known(struct admin_call *call, struct rt_bytes topic) {
     const struct broker_authority by = broker_auth_authority(call->site->auth);
     struct broker_name name;
-    const struct broker_access_request wish = {.action = BROKER_LOOKUP, .topic = &name};
-    const struct broker_asking client = {
-        .roles = {call->role, call->proxy}, .lists = call->lists, .wish = &wish};
+    const struct broker_access_request access_request = {.action = BROKER_LOOKUP, .topic = &name};
+    const struct broker_asking client = {.roles = {call->role, call->proxy},
+                                         .lists = call->lists,
+                                         .access_request = &access_request};
     if (broker_name_parse(topic, &name) ||
         broker_decide_by_rules(&by, &client).verdict != BROKER_RULES_UNKNOWN)
         return true;
@@ -229,9 +233,9 @@ static bool changes_all(struct admin_call *call) {
 
 // The right to consume a subscription includes that on its group; the right to look up does not.
 static bool looks_up_hidden(const struct admin_call *call) {
-    const struct broker_access_request *wish = &call->permit->wish;
-    return wish->action == BROKER_LOOKUP && wish->topic &&
-           !admin_sees_subscription(call, wish->topic, wish->subscription);
+    const struct broker_access_request *access_request = &call->permit->access_request;
+    return access_request->action == BROKER_LOOKUP && access_request->topic &&
+           !admin_sees_subscription(call, access_request->topic, access_request->subscription);
 }
 
 static void permit_answered(struct admin_call *call, rt_err err) {

@@ -175,7 +175,7 @@ void admin_permit(struct admin_call *call, struct rt_bytes tenant, struct rt_byt
                                          .lists = call->lists,
                                          .tenant = tenant,
                                          .space = space,
-                                         .wish = *request};
+                                         .access_request = *request};
     admin_permit_ask(call, &permit, next);
 }
 

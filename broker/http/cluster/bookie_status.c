@@ -10,7 +10,7 @@
 #include "runtime/machine.h"
 #include "runtime/random.h"
 
-enum { PATIENCE_MS = 4000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answer; all are counted
+enum { TIMEOUT_MS = 4000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answer; all are counted
 
 struct bookie {
     struct status *status;
@@ -32,7 +32,7 @@ struct status {
     bool is_late;
     bool is_scanned;  // all marks were found
     bool is_rack_check_unknown;
-    struct rt_timer patience;
+    struct rt_timer timeout;
 };
 
 static struct ledger_access *access_of(const struct status *self) {
@@ -41,7 +41,7 @@ static struct ledger_access *access_of(const struct status *self) {
 
 static void part_end(struct status *self) {
     if (--self->left) return;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     mark_scan_fini(&self->scan);
     json_t *out =
         json_pack("{s:o, s:o}", "bookies", self->list, "underReplicatedLedgers", self->ledgers);
@@ -162,8 +162,8 @@ static void bookie_ask(struct status *self, struct bookie *bookie, const char *i
     bookies_send(access_of(self)->bookies, &bookie->op, rt_bytes_of(id), &request, on_info);
 }
 
-static void on_patience(struct rt_timer *timer) {
-    struct status *self = rt_container_of(timer, struct status, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct status *self = rt_container_of(timer, struct status, timeout);
     meta_record_cancel(&self->scan.op);
     meta_record_cancel(&self->rack_check);
     self->is_late = true;
@@ -183,8 +183,8 @@ static void bookies_listed(struct admin_call *call, rt_err err) {
     self->list = json_array();
     self->ledgers = json_array();
     self->left = 1;
-    rt_timer_init(&self->patience, rt_http_loop(call->http), on_patience, "admin.bookie_status");
-    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&self->timeout, rt_http_loop(call->http), on_timeout, "admin.bookie_status");
+    rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     json_array_foreach(names, i, name) bookie_ask(
         self, &self->bookies[i], rt_arena_text(call->arena, rt_bytes_of(json_string_value(name))));
     json_decref(names);

@@ -6,7 +6,7 @@
 #include "meta/client/damage_record.h"
 #include "runtime/metrics/metrics.h"
 
-enum { INTERVAL_MS = 30000, PATIENCE_MS = 10000, NO_RECORD = -1 };
+enum { INTERVAL_MS = 30000, TIMEOUT_MS = 10000, NO_RECORD = -1 };
 
 struct admin_damage_watch {
     const struct broker_admin_site *site;
@@ -184,7 +184,7 @@ static void on_timer(struct rt_timer *timer) {
     self->path =
         rt_bytes_of(rt_arena_print(&self->arena, "%s" META_DAMAGE_PATH, self->access->root));
     rt_list_splice(&self->requests, &self->waiting);
-    rt_timer_after(timer, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, TIMEOUT_MS * RT_NS_PER_MS);
     broker_metadata_survey_start(&self->survey, self->site->service);
 }
 

@@ -52,17 +52,17 @@ static bool operation_fits(const struct broker_question *question) {
     return operation == BROKER_OP_CONFIGURE && question->resource != BROKER_ON_ROUTING_KEY;
 }
 
-static bool action_read(struct admin_call *call, struct broker_access_request *wish) {
+static bool action_read(struct admin_call *call, struct broker_access_request *access_request) {
     static const char *const synonyms[][2] = {
         {"produce", "write"}, {"publish", "write"}, {"consume", "read"}, {"lookup", "describe"}};
     struct rt_bytes word = query_bytes(call, "action");
     for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
         if (rt_bytes_equal(word, rt_bytes_of(synonyms[i][0]))) word = rt_bytes_of(synonyms[i][1]);
     }
-    wish->question.operation = broker_operation_named(word);
-    wish->action = grant_action_of(&wish->question);
-    if (operation_fits(&wish->question) ||
-        (!wish->question.resource && rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
+    access_request->question.operation = broker_operation_named(word);
+    access_request->action = grant_action_of(&access_request->question);
+    if (operation_fits(&access_request->question) ||
+        (!access_request->question.resource && rt_bytes_equal(word, RT_BYTES_LITERAL("manage"))))
         return true;
     admin_refuse(call, 400,
                  "The action does not fit the resource. A topic or namespace takes produce, "
@@ -72,16 +72,16 @@ static bool action_read(struct admin_call *call, struct broker_access_request *w
     return false;
 }
 
-static bool topic_read(struct decision_call *self, struct broker_access_request *wish) {
+static bool topic_read(struct decision_call *self, struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
     const char *domain = admin_query(call, "domain");
     const char *full = rt_arena_print(call->arena, "%s://%s/%s/%s", domain ? domain : "persistent",
                                       admin_param(call, "tenant"), admin_param(call, "namespace"),
-                                      (const char *)wish->question.name.data);
-    wish->topic = &self->topic;
-    wish->subscription = query_bytes(call, "subscription");
+                                      (const char *)access_request->question.name.data);
+    access_request->topic = &self->topic;
+    access_request->subscription = query_bytes(call, "subscription");
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) &&
-        rt_bytes_equal(self->topic.local, wish->question.name))
+        rt_bytes_equal(self->topic.local, access_request->question.name))
         return true;
     admin_refuse(call, 400, "The name is not that of a topic within the namespace");
     return false;
@@ -89,9 +89,10 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
 
 // A Deny on the topic of a queue counts, as far as that has the queue's name without escapes. The
 // vhost for {vhost} has its usual name unless `client` gives one.
-static void amqp_complete(struct decision_call *self, struct broker_access_request *wish) {
+static void amqp_complete(struct decision_call *self,
+                          struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
-    struct broker_question *question = &wish->question;
+    struct broker_question *question = &access_request->question;
     const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
     if (question->resource == BROKER_ON_ROUTING_KEY && !question->client.size)
         question->client = rt_bytes_of(strcmp(tenant, "public") != 0
@@ -104,10 +105,11 @@ static void amqp_complete(struct decision_call *self, struct broker_access_reque
                        space, (const char *)question->name.data);
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) && self->topic.partition < 0 &&
         !memchr(question->name.data, '/', question->name.size))
-        wish->topic = &self->topic;
+        access_request->topic = &self->topic;
 }
 
-static bool question_read(struct decision_call *self, struct broker_access_request *wish) {
+static bool question_read(struct decision_call *self,
+                          struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
     const struct rt_bytes word = query_bytes(call, "resource");
     const enum broker_resource resource = broker_resource_named(word);
@@ -117,16 +119,16 @@ static bool question_read(struct decision_call *self, struct broker_access_reque
                      "vhost, queue, exchange, routing-key and mqtt");
         return false;
     }
-    wish->question = (struct broker_question){
+    access_request->question = (struct broker_question){
         .resource = resource == BROKER_ON_TOPIC ? BROKER_ON_DEFAULT : resource,
         .name = query_bytes(call, "name"),
         .key = query_bytes(call, "key"),
         .client = query_bytes(call, "client")};
-    wish->accepts_any_topic = resource > BROKER_ON_TOPIC && resource <= BROKER_ON_USER;
-    if (resource == BROKER_ON_GROUP) wish->subscription = wish->question.name;
-    if (!action_read(call, wish)) return false;
-    amqp_complete(self, wish);
-    return resource != BROKER_ON_TOPIC || topic_read(self, wish);
+    access_request->accepts_any_topic = resource > BROKER_ON_TOPIC && resource <= BROKER_ON_USER;
+    if (resource == BROKER_ON_GROUP) access_request->subscription = access_request->question.name;
+    if (!action_read(call, access_request)) return false;
+    amqp_complete(self, access_request);
+    return resource != BROKER_ON_TOPIC || topic_read(self, access_request);
 }
 
 // THE ANSWER
@@ -168,8 +170,8 @@ static void on_space(struct admin_call *call, rt_err err) {
     if (!*permit.roles[0] && call->site->config->authorizes) permit.roles[0] = NULL;
     if (host && *host && !broker_host_is_known(&permit.lists.host))
         return admin_refuse(call, 400, "The host is an IP address");
-    if (!question_read(self, &permit.wish)) return;
-    if (permit.wish.question.resource == BROKER_ON_MQTT &&
+    if (!question_read(self, &permit.access_request)) return;
+    if (permit.access_request.question.resource == BROKER_ON_MQTT &&
         broker_operator_door_find(call->site->service, mqtt.name))
         return admin_listener_ask(call, &mqtt);
     admin_permit_ask(call, &permit, on_decided);

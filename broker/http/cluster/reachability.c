@@ -14,7 +14,7 @@
 #include "broker/storage/offload/custody.h"
 #include "runtime/tls/tls_expiry.h"
 
-enum { PATIENCE_MS = 3000, STALLED_MS = 5000 };
+enum { TIMEOUT_MS = 3000, STALLED_MS = 5000 };
 
 struct bookie {
     struct view *view;
@@ -29,7 +29,7 @@ struct view {
     struct broker_metadata_survey survey;
     struct bookie *bookies;
     size_t bookie_count, left;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     uint64_t lost_count;  // entries, since the start
     uint64_t stalled_count;
     const char *stalled_topic;
@@ -126,7 +126,7 @@ static void view_reply(struct admin_call *call) {
 
 static void part_end(struct view *self) {
     if (--self->left) return;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     admin_visit_all(&self->call, topics_look, view_reply);
 }
 
@@ -153,8 +153,8 @@ static void on_info(struct bookies_op *op, enum bookies_result result,
     part_end(bookie->view);
 }
 
-static void on_patience(struct rt_timer *timer) {
-    struct view *self = rt_container_of(timer, struct view, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct view *self = rt_container_of(timer, struct view, timeout);
     for (size_t i = 0; i < self->bookie_count; i++) {
         if (self->bookies[i].is_asked)
             bookies_cancel(access_of(self)->bookies, &self->bookies[i].op);
@@ -201,8 +201,8 @@ static void get_reachability(struct admin_call *call) {
     self->left = 1;
     self->survey.done = on_surveyed;
     broker_metadata_survey_start(&self->survey, call->site->service);
-    rt_timer_init(&self->patience, rt_http_loop(call->http), on_patience, "admin.reachability");
-    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&self->timeout, rt_http_loop(call->http), on_timeout, "admin.reachability");
+    rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     bookies_ask(self);
 }
 

@@ -3,7 +3,7 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/call/http_server.h"
 #include "broker/http/cluster/protection.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
 #include "runtime/machine.h"
@@ -112,14 +112,12 @@ static bool is_near_quota(const struct broker_topic *topic) {
 }
 
 void admin_strain_add_topic(json_t *view, const struct broker_topic *topic) {
-    struct broker_figures figures;
+    struct broker_feature_stats stats;
     if (topic->state != BROKER_TOPIC_READY || !topic->log) return;
     if (is_near_quota(topic)) admin_view_count_topic(view, "nearQuota", topic);
-    if (!broker_figures_collect(topic, NULL, &figures)) return;
-    if (figures.values[BROKER_FIGURE_HALF_PARKED])
-        admin_view_count_topic(view, "parkedHalves", topic);
-    if (figures.values[BROKER_FIGURE_HALF_STUCK])
-        admin_view_count_topic(view, "stuckHalves", topic);
-    if (figures.values[BROKER_FIGURE_SCHEDULED_STUCK])
+    if (!broker_feature_stats_collect(topic, NULL, &stats)) return;
+    if (stats.values[BROKER_STAT_HALF_PARKED]) admin_view_count_topic(view, "parkedHalves", topic);
+    if (stats.values[BROKER_STAT_HALF_STUCK]) admin_view_count_topic(view, "stuckHalves", topic);
+    if (stats.values[BROKER_STAT_SCHEDULED_STUCK])
         admin_view_count_topic(view, "stuckDelays", topic);
 }

@@ -70,7 +70,7 @@ static bool peer_ask(struct admin_survey *self, struct admin_survey_request *req
 static void round_begin(struct admin_survey *self) {
     self->requests = rt_arena_zero(&self->arena, self->plan.count, sizeof(*self->requests));
     self->left = 1;
-    rt_timer_after(&self->timer, HEALTH_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->timer, HEALTH_TIMEOUT_MS * RT_NS_PER_MS);
     for (size_t i = 0; i < self->plan.count; i++) {
         struct admin_survey_request *request = &self->requests[i];
         request->survey = self;

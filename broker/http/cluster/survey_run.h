@@ -20,7 +20,7 @@ struct admin_survey {
     struct health_survey plan;  // private from here
     struct admin_survey_request *requests;
     struct rt_arena arena;
-    struct rt_timer timer;  // begins a round, or ends its patience
+    struct rt_timer timer;  // begins a round, or times out
     size_t left;
     bool is_canceled;
 };

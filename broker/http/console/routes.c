@@ -6,7 +6,7 @@
 
 #include "broker/http/call/call.h"
 #include "broker/http/call/http_server.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "runtime/digest/crc32c.h"
 
 static bool is_known(const struct admin_call *call, const char *etag) {
@@ -58,17 +58,17 @@ static void get_page(struct admin_call *call) {
     admin_refuse(call, 307, "The console is at /console/");
 }
 
-// The page shows the figures of queues without knowing their names.
-static void get_queue_figures(struct admin_call *call) {
-    json_t *figures = json_object();
-#define FIGURE_SET(name, owner, type, member, metric, help) \
-    json_object_set_new(figures, member, json_string(help));
-    BROKER_FIGURES(FIGURE_SET)
-    admin_reply_json(call, figures);
+// The page shows the statistics of queues without knowing their names.
+static void get_queue_stats(struct admin_call *call) {
+    json_t *stats = json_object();
+#define STAT_SET(name, owner, type, member, metric, help) \
+    json_object_set_new(stats, member, json_string(help));
+    BROKER_STATS(STAT_SET)
+    admin_reply_json(call, stats);
 }
 
 static const struct admin_route page[] = {
-    {"GET", "/admin/v2/queue-figures", ADMIN_KNOWN, get_queue_figures,
+    {"GET", "/admin/v2/queue-figures", ADMIN_KNOWN, get_queue_stats,
      .help = "Get the members that queues add to the statistics of topics, each with its meaning"},
     {"GET", "/console", ADMIN_ANYBODY, get_page, .help = "Web console for operators"},
 };

@@ -24,10 +24,11 @@ bool deleted_is_denied(const struct deleted_call *self, enum broker_operation op
                        const struct broker_name *topic) {
     const struct admin_call *call = &self->call;
     const struct broker_authority by = broker_auth_authority(call->site->auth);
-    const struct broker_access_request wish = {
+    const struct broker_access_request access_request = {
         .action = BROKER_MANAGE, .topic = topic, .question.operation = operation};
-    const struct broker_asking client = {
-        .roles = {call->role, call->proxy}, .lists = call->lists, .wish = &wish};
+    const struct broker_asking client = {.roles = {call->role, call->proxy},
+                                         .lists = call->lists,
+                                         .access_request = &access_request};
     return !admin_is_superuser(call) &&
            broker_decide_by_rules(&by, &client).verdict >= BROKER_RULES_DENY;
 }

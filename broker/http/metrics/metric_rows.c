@@ -6,9 +6,9 @@
 
 #include "broker/names/kafka.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/figures.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/records/partitions.h"
 #include "runtime/metrics/metrics.h"
 
@@ -94,9 +94,9 @@ static void row_add(struct admin_metric_rows *rows, enum admin_metric_kind kind,
     double values[COLUMNS_MAX];
     struct row head = {.has_writes = of->topic->writes,
                        .has_transactions = broker_txn_is_used(of->topic),
-                       .has_compactions = kind == ADMIN_METRIC_TOPIC &&
-                                          broker_compaction_figures(of->topic).status};
-    struct broker_figures figures;
+                       .has_compactions =
+                           kind == ADMIN_METRIC_TOPIC && broker_compaction_stats(of->topic).status};
+    struct broker_feature_stats stats;
     unsigned column = 0, count = 0;
     head.is_of_application = kind == ADMIN_METRIC_SUBSCRIPTION &&
                              broker_audience_of(of->subscription) == BROKER_AUDIENCE_PULSAR &&
@@ -104,8 +104,8 @@ static void row_add(struct admin_metric_rows *rows, enum admin_metric_kind kind,
     head.has_offset = of->lag.has_offset;
     head.has_age = of->lag.has_age;
     head.has_queues = kind < ADMIN_METRIC_REPLICATOR &&
-                      broker_figures_collect(of->topic, of->subscription, &figures);
-    of->figures = &figures;
+                      broker_feature_stats_collect(of->topic, of->subscription, &stats);
+    of->stats = &stats;
     for (size_t i = 0; i < admin_metric_family_count; i++) {
         const struct admin_metric_family *family = &admin_metric_families[i];
         if (kind_of(family) != kind) continue;
@@ -117,7 +117,7 @@ static void row_add(struct admin_metric_rows *rows, enum admin_metric_kind kind,
         }
         column++;
     }
-    of->figures = NULL;
+    of->stats = NULL;
     assert(column <= COLUMNS_MAX);
     size_t values_size = count * sizeof(double);
     head.label_size = (uint32_t)rows->labels.size;

@@ -5,7 +5,7 @@
 
 #include "broker/http/metrics/topic_metrics.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/transactions/figures.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/records/partitions.h"
 
 enum { ATTRIBUTES = 7 };  // field of a data point
@@ -109,7 +109,7 @@ static double value_of(const struct admin_metric_family *family,
 static bool topic_has(const struct broker_topic *topic, const struct admin_metric_family *family) {
     return (!family->of_writes || topic->writes) &&
            (!family->of_transactions || broker_txn_is_used(topic)) &&
-           (!family->of_compactions || broker_compaction_figures(topic).status);
+           (!family->of_compactions || broker_compaction_stats(topic).status);
 }
 
 void otlp_topics_add(struct otlp_topics *topics, const struct broker_topic *topic) {

@@ -3,9 +3,9 @@
 #include "broker/http/stats/replication_stats.h"
 #include "broker/http/stats/topic_stats.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/figures.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/parts/trends/stalls.h"
 #include "broker/storage/log/managed_stats.h"
 
@@ -60,21 +60,21 @@ TOPIC_VALUE(write_latency_sum, topic->writes->latency_us)
 TOPIC_VALUE(entry_size, topic->writes->size[of->index])
 TOPIC_VALUE(entry_size_sum, topic->writes->bytes)
 
-TOPIC_VALUE(compact_removed, broker_compaction_figures(topic).removed_total)
-TOPIC_VALUE(compact_successes, broker_compaction_figures(topic).successes)
-TOPIC_VALUE(compact_failures, broker_compaction_figures(topic).failures)
-TOPIC_VALUE(compact_duration, broker_compaction_figures(topic).duration_ms)
-TOPIC_VALUE(compact_read_rate, broker_compaction_figures(topic).read_rate)
-TOPIC_VALUE(compact_write_rate, broker_compaction_figures(topic).written_rate)
-TOPIC_VALUE(compact_entries, broker_compaction_figures(topic).ledger_entries)
-TOPIC_VALUE(compact_size, broker_compaction_figures(topic).ledger_bytes)
-TOPIC_VALUE(compact_latency, broker_compaction_figures(topic).latency[of->index])
-TOPIC_VALUE(compact_latency_sum, broker_compaction_figures(topic).latency_us)
+TOPIC_VALUE(compact_removed, broker_compaction_stats(topic).removed_total)
+TOPIC_VALUE(compact_successes, broker_compaction_stats(topic).successes)
+TOPIC_VALUE(compact_failures, broker_compaction_stats(topic).failures)
+TOPIC_VALUE(compact_duration, broker_compaction_stats(topic).duration_ms)
+TOPIC_VALUE(compact_read_rate, broker_compaction_stats(topic).read_rate)
+TOPIC_VALUE(compact_write_rate, broker_compaction_stats(topic).written_rate)
+TOPIC_VALUE(compact_entries, broker_compaction_stats(topic).ledger_entries)
+TOPIC_VALUE(compact_size, broker_compaction_stats(topic).ledger_bytes)
+TOPIC_VALUE(compact_latency, broker_compaction_stats(topic).latency[of->index])
+TOPIC_VALUE(compact_latency_sum, broker_compaction_stats(topic).latency_us)
 
 static double compact_latency_count(const struct admin_metric_subject *of) {
-    const struct broker_compaction_figures figures = broker_compaction_figures(of->topic);
+    const struct broker_compaction_stats stats = broker_compaction_stats(of->topic);
     uint64_t count = 0;
-    for (size_t i = 0; i < BROKER_WRITE_TIMES; i++) count += figures.latency[i];
+    for (size_t i = 0; i < BROKER_WRITE_TIMES; i++) count += stats.latency[i];
     return (double)count;
 }
 
@@ -135,16 +135,16 @@ LAG_VALUE(lag_empty, is_empty)
 
 // TRANSACTIONS
 
-static struct broker_txn_figures txns_of(const struct admin_metric_subject *of) {
-    struct broker_txn_figures figures;
-    broker_txn_topic_figures(of->topic, &figures);
-    return figures;
+static struct broker_txn_stats txns_of(const struct admin_metric_subject *of) {
+    struct broker_txn_stats stats;
+    broker_txn_topic_stats(of->topic, &stats);
+    return stats;
 }
 
-static struct broker_ack_figures txn_acks_of(const struct admin_metric_subject *of) {
-    struct broker_ack_figures figures;
-    broker_txn_ack_figures(of->subscription, &figures);
-    return figures;
+static struct broker_ack_stats txn_acks_of(const struct admin_metric_subject *of) {
+    struct broker_ack_stats stats;
+    broker_txn_ack_stats(of->subscription, &stats);
+    return stats;
 }
 
 #define TXN_VALUE(name, expression)                             \
@@ -159,8 +159,8 @@ TXN_VALUE(txn_acks_committed, txn_acks_of(of).committed)
 TXN_VALUE(txn_acks_aborted, txn_acks_of(of).aborted)
 
 static double txn_acks_latency(const struct admin_metric_subject *of) {
-    const struct broker_ack_figures figures = txn_acks_of(of);
-    return figures.committed ? (double)figures.commit_ms / (double)figures.committed : 0;
+    const struct broker_ack_stats stats = txn_acks_of(of);
+    return stats.committed ? (double)stats.commit_ms / (double)stats.committed : 0;
 }
 
 // REPLICATION. `subscription` is the cursor of the replicator.
@@ -190,20 +190,20 @@ REPLICATION_VALUE(repl_held_up, view_of(of).trouble[0] != '\0')
 
 // QUEUES
 
-static double queue_figure(const struct admin_metric_subject *of) {
-    return (double)of->figures->values[of->index];
+static double queue_stat(const struct admin_metric_subject *of) {
+    return (double)of->stats->values[of->index];
 }
 
 // FAMILIES
 
-#define QUEUE_FIGURE(name, owner, type, member, metric, text) \
-    {metric,                                                  \
-     queue_figure,                                            \
-     .help = (text),                                          \
-     .of_subscriptions = BROKER_FIGURE_IS_##owner,            \
-     .is_counter = BROKER_FIGURE_IS_##type,                   \
-     .of_queues = true,                                       \
-     .index = BROKER_FIGURE_##name},
+#define QUEUE_STAT(name, owner, type, member, metric, text) \
+    {metric,                                                \
+     queue_stat,                                            \
+     .help = (text),                                        \
+     .of_subscriptions = BROKER_STAT_IS_##owner,            \
+     .is_counter = BROKER_STAT_IS_##type,                   \
+     .of_queues = true,                                     \
+     .index = BROKER_STAT_##name},
 #define COMPACTION(name, value, text) \
     { "pulsar_compaction_" name, value, .help = text, .of_compactions = true }
 #define COMPACTION_LATENCY(limit, place)                                           \
@@ -423,7 +423,7 @@ const struct admin_metric_family admin_metric_families[] = {
     {"pulsar_entry_size_sum", entry_size_sum,
      .help = "Sum of the sizes of all stored entries in bytes", .of_writes = true},
     {"pulsar_entry_size_count", write_count, .help = "Entries stored", .of_writes = true},
-    BROKER_FIGURES(QUEUE_FIGURE)};
+    BROKER_STATS(QUEUE_STAT)};
 const size_t admin_metric_family_count =
     sizeof(admin_metric_families) / sizeof(admin_metric_families[0]);
 

@@ -11,10 +11,10 @@
 struct admin_metric_subject {
     const struct broker_topic *topic;
     const struct broker_subscription *subscription;
-    const struct broker_figures *figures;  // of queues
+    const struct broker_feature_stats *stats;  // of queues
     struct admin_lag lag;                  // of groups
     uint64_t now_ns;
-    unsigned index;  // index of a histogram's bucket, or of a figure
+    unsigned index;  // index of a histogram's bucket, or of a statistic
 };
 
 struct admin_metric_family {

@@ -12,7 +12,7 @@
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/entry.h"
 
-enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, PATIENCE_MS = 4000 };
+enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, TIMEOUT_MS = 4000 };
 enum { COMPARISON_POLL_MS = 10, COMPARISON_POLLS = 200 };
 // What is read of one backlog, and of all on a loop. The rest is estimated from that.
 enum { SAMPLE_ENTRIES = 1000, SAMPLE_BYTES = 2 << 20, LOOP_BYTES = 64 << 20 };
@@ -328,14 +328,14 @@ static void walk_continue(struct rt_task *task) {
         struct broker_gap_source *source = rt_container_of(node, struct broker_gap_source, link);
         source->tell(source, &self->report);
     }
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     broker_walk_end(topics, &self->walk);
     broker_topics_drop(topics);
     travel(self, self->shard + 1);
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    struct region_visit *self = rt_container_of(timer, struct region_visit, patience);
+static void timeout_fire(struct rt_timer *timer) {
+    struct region_visit *self = rt_container_of(timer, struct region_visit, timeout);
     self->is_late = true;
     rt_list_each_safe (node, &self->probes) {
         struct probe *probe = rt_container_of(node, struct probe, link);
@@ -354,13 +354,13 @@ static void on_arrived(struct rt_task *task) {
     broker_topics_hold(topics);
     broker_walk_add(topics, &self->walk);
     self->walk.next = topics->items;
-    rt_timer_init(&self->patience, topics->loop, patience_fire, "region.patience");
-    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&self->timeout, topics->loop, timeout_fire, "region.patience");
+    rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     walk_resume(self);
 }
 
 static void comparison_poll(struct rt_timer *timer) {
-    struct region_visit *self = rt_container_of(timer, struct region_visit, patience);
+    struct region_visit *self = rt_container_of(timer, struct region_visit, timeout);
     if (self->polls++ < COMPARISON_POLLS && broker_definitions_are_comparing(self->site->service))
         return rt_timer_after(timer, COMPARISON_POLL_MS * RT_NS_PER_MS);
     travel(self, 0);
@@ -370,7 +370,6 @@ void region_visit_start(struct region_visit *visit) {
     visit->replicates = json_object();
     visit->report.add = gap_add;
     rt_list_init(&visit->probes);
-    rt_timer_init(&visit->patience, visit->site->topics->loop, comparison_poll,
-                  "region.comparison");
-    comparison_poll(&visit->patience);
+    rt_timer_init(&visit->timeout, visit->site->topics->loop, comparison_poll, "region.comparison");
+    comparison_poll(&visit->timeout);
 }

@@ -234,7 +234,7 @@ static void copy_create(struct copy_call *self, const char *kind) {
         custom_of("application", RT_BYTES_LITERAL("pulsar")),
         custom_of("component", RT_BYTES_LITERAL("managed-ledger")),
         custom_of("pulsar/managed-ledger", broker_record_name(rt_bytes_of(path)))};
-    recipe.wish = backup_note_wish(self->note);
+    recipe.preference = backup_note_preference(self->note);
     recipe.isolation = *isolation ? isolation : NULL;
     if (self->is_compacted) {
         custom[1].value = RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT);

@@ -12,7 +12,7 @@
 
 // Brokers have BROKERS_MS for their answers. After TOPICS_MS more, further topics that are not
 // loaded count as unknown. Any other step on the metadata fails after STEP_MS.
-enum { BROKERS_MS = 15000, TOPICS_MS = 15000, STEP_MS = 10000, LANES = 16 };
+enum { BROKERS_MS = 15000, TOPICS_MS = 15000, STEP_MS = 10000, WORKERS = 16 };
 
 struct question {
     struct broker_peer_request request;
@@ -21,7 +21,7 @@ struct question {
     bool is_open;
 };
 
-struct lane {
+struct worker {
     struct region_stored stored;
     struct region_survey *survey;
     struct rt_buf full;
@@ -40,7 +40,7 @@ struct region_survey {
     struct region_visit visit;
     struct question *questions;
     size_t question_count;
-    unsigned pending;  // questions and the visit, or lanes
+    unsigned pending;  // questions and the visit, or workers
 
     uint64_t until_ns;
     json_t *left;       // names below POLICIES that were not looked at yet
@@ -49,7 +49,7 @@ struct region_survey {
     struct region_loaded loaded;
     const struct rt_bytes *topics;
     size_t topic_count;
-    struct lane lanes[LANES];
+    struct worker workers[WORKERS];
 };
 
 static void survey_end(struct region_survey *self, rt_err err) {
@@ -74,8 +74,8 @@ static void timer_fire(struct rt_timer *timer) {
     for (size_t i = 0; i < self->question_count; i++) {
         if (self->questions[i].is_open) broker_peer_request_cancel(&self->questions[i].request);
     }
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
-        if (lane->is_busy) region_stored_cancel(&lane->stored);
+    for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
+        if (worker->is_busy) region_stored_cancel(&worker->stored);
     }
 }
 
@@ -109,7 +109,7 @@ static bool step_has_failed(struct region_survey *self, rt_err err) {
 
 static void space_next(struct region_survey *self);
 
-static void lanes_drop(struct region_survey *self) {
+static void workers_drop(struct region_survey *self) {
     if (--self->pending) return;
     rt_free(self->loaded.keys);
     region_tally_describe(self->tally, self->space, self->description);
@@ -124,24 +124,24 @@ static bool name_make(const struct region_survey *self, struct rt_bytes encoded,
            region_counts_topic(name);
 }
 
-static void lane_next(struct region_stored *stored) {
-    struct lane *lane = rt_container_of(stored, struct lane, stored);
-    struct region_survey *self = lane->survey;
+static void worker_next(struct region_stored *stored) {
+    struct worker *worker = rt_container_of(stored, struct worker, stored);
+    struct region_survey *self = worker->survey;
     bool is_late = self->is_canceled || rt_loop_now(self->context->loop) >= self->until_ns;
-    lane->is_busy = false;
+    worker->is_busy = false;
     while (self->topic_count) {
         *stored = (struct region_stored){
-            .context = self->context, .tally = self->tally, .done = lane_next};
-        if (!name_make(self, self->topics[--self->topic_count], &lane->full, &stored->name) ||
+            .context = self->context, .tally = self->tally, .done = worker_next};
+        if (!name_make(self, self->topics[--self->topic_count], &worker->full, &stored->name) ||
             region_loaded_has(&self->loaded, stored->name.full))
             continue;
-        lane->is_busy = !is_late;
-        if (lane->is_busy) return region_stored_start(stored);
+        worker->is_busy = !is_late;
+        if (worker->is_busy) return region_stored_start(stored);
         region_tally_loss(self->tally, rt_bytes_of(self->space),
                           (struct region_loss){.is_unknown = true});
     }
-    rt_buf_fini(&lane->full);
-    lanes_drop(self);
+    rt_buf_fini(&worker->full);
+    workers_drop(self);
 }
 
 static void on_topics(struct meta_record_op *op, rt_err err) {
@@ -159,12 +159,12 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
     self->topic_count = is_replicated ? op->name_count : 0;
     self->loaded = region_tally_list_loaded(self->tally, self->space);
     rt_timer_at(&self->timer, self->until_ns);
-    self->pending = LANES + 1;
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
-        *lane = (struct lane){.survey = self};
-        lane_next(&lane->stored);
+    self->pending = WORKERS + 1;
+    for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
+        *worker = (struct worker){.survey = self};
+        worker_next(&worker->stored);
     }
-    lanes_drop(self);
+    workers_drop(self);
 }
 
 static void topics_list(struct region_survey *self) {

@@ -15,7 +15,7 @@
 static inline bool region_counts_topic(const struct broker_name *name) {
     return name->is_persistent && !broker_topic_is_internal(name) &&
            !rt_bytes_equal(name->tenant, RT_BYTES_LITERAL("pulsar")) &&
-           !broker_name_is_companion(name);
+           !broker_name_is_staging(name);
 }
 
 static inline bool region_counts_subscription(struct rt_bytes name) {
@@ -37,7 +37,7 @@ struct region_visit {
     struct broker_topics *topics;
     struct broker_walk walk;
     struct rt_task task;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     struct rt_list probes;
     unsigned probe_count;
     size_t bytes_left;

@@ -112,9 +112,10 @@ static void join_continue(struct search_step *self, const struct managed_entry *
 static const char *transaction_outcome(struct search_step *self,
                                        const struct managed_entry *entry) {
     if (!self->facts.has_txn || self->walk.compacted) return NULL;
-    enum broker_dispatch_decision sight = broker_txn_sight(self->walk.topic, entry, &self->facts);
-    if (sight == BROKER_DISPATCH_SEND) return "committed";
-    return sight == BROKER_DISPATCH_SKIP ? "aborted" : "pending";
+    enum broker_dispatch_decision decision =
+        broker_txn_decision(self->walk.topic, entry, &self->facts);
+    if (decision == BROKER_DISPATCH_SEND) return "committed";
+    return decision == BROKER_DISPATCH_SKIP ? "aborted" : "pending";
 }
 
 // Returns why the payload cannot be read, or NULL.

@@ -168,7 +168,7 @@ json_t *topic_internals_json(const struct broker_topic *topic, struct rt_arena *
     field_int(out, "waitingCursorsCount", waiting);
     json_object_set_new(out, "cursors", cursors);
     json_object_set_new(out, "schemaLedgers", json_array());
-    const struct broker_compaction_figures compaction = broker_compaction_figures(topic);
+    const struct broker_compaction_stats compaction = broker_compaction_stats(topic);
     bool has_ledger = compaction.ledger >= 0;
     json_object_set_new(out, "compactedLedger",
                         json_pack("{s:I, s:I, s:I, s:b, s:b}", "ledgerId",

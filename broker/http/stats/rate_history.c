@@ -20,11 +20,11 @@ static struct history_call *history_of(struct admin_call *call) {
 
 // Binary fractions are printed with few digits.
 json_t *rate_history_json(const struct trend_sample *samples, size_t count,
-                          enum trend_figure figure) {
+                          enum trend_stat statistic) {
     enum { FRACTIONS = 256, WHOLE_FROM = 100 };
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        double value = samples[i].values[figure];
+        double value = samples[i].values[statistic];
         double scale = value < WHOLE_FROM ? FRACTIONS : 1;
         uint64_t rounded = ((uint64_t)(2 * value * scale) + 1) / 2;
         json_array_append_new(list, json_real((double)rounded / scale));
@@ -49,14 +49,14 @@ static void loop_add(struct admin_call *call) {
 }
 
 static void history_reply(struct admin_call *call) {
-    static const char *const members[TREND_FIGURES] = {"msgRateIn", "msgRateOut", "msgThroughputIn",
-                                                       "msgThroughputOut", "msgBacklog"};
+    static const char *const members[TREND_STATS] = {"msgRateIn", "msgRateOut", "msgThroughputIn",
+                                                     "msgThroughputOut", "msgBacklog"};
     const struct history_call *self = history_of(call);
     json_t *out = json_object();
     admin_brokers_describe(call, out);
     field_int(out, "stepSeconds", TREND_STEP_S);
     field_bool(out, "complete", !self->lacks_samples);
-    for (enum trend_figure i = 0; i < TREND_FIGURES; i++)
+    for (enum trend_stat i = 0; i < TREND_STATS; i++)
         json_object_set_new(out, members[i], rate_history_json(self->samples, self->count, i));
     admin_reply_json(call, out);
 }

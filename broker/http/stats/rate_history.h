@@ -5,9 +5,9 @@
 #include "broker/http/call/call.h"
 #include "broker/parts/trends/trends.h"
 
-// Returns an array with one figure of the samples.
+// Returns an array with one value of the samples.
 json_t *rate_history_json(const struct trend_sample *samples, size_t count,
-                          enum trend_figure figure);
+                          enum trend_stat statistic);
 
 extern const struct admin_table admin_rate_history;
 

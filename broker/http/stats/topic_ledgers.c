@@ -7,14 +7,14 @@
 #include "proto/bookkeeper/underreplication.h"
 #include "runtime/text/base64.h"
 
-enum { PATIENCE_MS = 10000 };  // for all ledgers together
+enum { TIMEOUT_MS = 10000 };  // for all ledgers together
 
 struct reading {
     struct topic_call *call;
     void (*done)(struct topic_call *self, json_t *internals);
     json_t *internals, *ledger;  // the current ledger
     size_t at;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     bool is_late;
     struct rt_arena arena;
     struct ledger_store_op op;
@@ -95,7 +95,7 @@ static json_t *ensembles_json(const struct proto_ledger_metadata *data) {
 // READING, one ledger after the other
 
 static void reading_end(struct reading *self) {
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     rt_arena_fini(&self->arena);
     self->done(self->call, self->internals);
 }
@@ -132,8 +132,8 @@ static void ledger_next(struct reading *self) {
                       NULL, on_metadata);
 }
 
-static void on_patience(struct rt_timer *timer) {
-    struct reading *self = rt_container_of(timer, struct reading, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct reading *self = rt_container_of(timer, struct reading, timeout);
     self->is_late = true;
     // Only one of them is under way; the other call does nothing.
     ledger_store_cancel(&self->op);
@@ -146,7 +146,7 @@ void topic_ledgers_read(struct topic_call *call, json_t *internals,
     self->call = call;
     self->done = done;
     self->internals = internals;
-    rt_timer_init(&self->patience, call->topic->loop, on_patience, "admin.topic_ledgers");
-    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&self->timeout, call->topic->loop, on_timeout, "admin.topic_ledgers");
+    rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     ledger_next(self);
 }

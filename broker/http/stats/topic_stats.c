@@ -10,10 +10,10 @@
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/offload/offload.h"
 #include "broker/parts/queues/priorities/priorities.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/holders.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/figures.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/parts/trends/audience.h"
 #include "broker/parts/trends/stalls.h"
 #include "broker/storage/log/absence.h"
@@ -230,14 +230,14 @@ static void kind(const struct view *view, json_t *out,
                    rt_bytes_of(subscription->keys.is_sticky ? "STICKY" : "AUTO_SPLIT"));
 }
 
-static void queue_figures(json_t *out, const struct broker_topic *topic,
-                          const struct broker_subscription *subscription) {
-#define FIGURE_MEMBER(name, owner, type, member, ...) member,
-    static const char *const members[] = {BROKER_FIGURES(FIGURE_MEMBER)};
-    struct broker_figures figures;
-    if (!broker_figures_collect(topic, subscription, &figures)) return;
-    for (size_t i = 0; i < BROKER_FIGURE_COUNT; i++) {
-        if (figures.is_added[i]) field_int(out, members[i], figures.values[i]);
+static void queue_stats(json_t *out, const struct broker_topic *topic,
+                        const struct broker_subscription *subscription) {
+#define STAT_MEMBER(name, owner, type, member, ...) member,
+    static const char *const members[] = {BROKER_STATS(STAT_MEMBER)};
+    struct broker_feature_stats stats;
+    if (!broker_feature_stats_collect(topic, subscription, &stats)) return;
+    for (size_t i = 0; i < BROKER_STAT_COUNT; i++) {
+        if (stats.is_added[i]) field_int(out, members[i], stats.values[i]);
     }
 }
 
@@ -283,7 +283,7 @@ static json_t *subscription_json(const struct view *view,
     field_int(out, "filterAcceptedMsgCount", 0);
     field_int(out, "filterRejectedMsgCount", 0);
     field_int(out, "filterRescheduledMsgCount", 0);
-    queue_figures(out, subscription->topic, subscription);
+    queue_stats(out, subscription->topic, subscription);
     priority_backlog(out, subscription);
     return out;
 }
@@ -324,7 +324,7 @@ static void kafka_retention(json_t *out, const struct broker_topic *topic) {
 }
 
 static void storage(json_t *out, const struct broker_topic *topic) {
-    const struct broker_compaction_figures last = broker_compaction_figures(topic);
+    const struct broker_compaction_stats last = broker_compaction_stats(topic);
     json_t *compaction = json_object();
     field_int(out, "storageSize", managed_ledger_bytes_behind(topic->log, 0));
     field_int(out, "backlogSize", broker_stats_topic_backlog_bytes(topic));
@@ -349,9 +349,9 @@ static void storage(json_t *out, const struct broker_topic *topic) {
 
 static void counters(const struct view *view, json_t *out, const struct broker_topic *topic) {
     bool is_system = broker_name_is_system(&topic->name);
-    struct broker_txn_figures txns;
+    struct broker_txn_stats txns;
     uint64_t waiting = 0;
-    broker_txn_topic_figures(topic, &txns);
+    broker_txn_topic_stats(topic, &txns);
     rates_in(view, out, broker_passed(topic->in));
     rates_out(view, out, broker_passed(topic->out));
     field_int(out, "bytesInCounter", broker_passed(topic->in)->bytes.count);
@@ -414,7 +414,7 @@ json_t *topic_stats_json(const struct broker_topic *topic,
     json_object_set_new(out, "replication", replication_stats_json(topic, options->arena));
     json_object_set_new(out, "bucketDelayedIndexStats", json_object());
     field_int(out, "delayedMessageIndexSizeInBytes", broker_delaying_bytes(topic));
-    queue_figures(out, topic, NULL);
+    queue_stats(out, topic, NULL);
     member_sum(out, subscriptions, "nonContiguousDeletedMessagesRanges");
     member_sum(out, subscriptions, "nonContiguousDeletedMessagesRangesSerializedSize");
     return out;

@@ -321,7 +321,7 @@ static void histories_add(struct admin_call *call) {
         (void)broker_trends_read(call->site->topics, TREND_OF_TOPIC, rt_bytes_of(row->name),
                                  samples, steps);
         for (size_t step = 0; step < steps; step++) {
-            for (int j = 0; j < TREND_FIGURES; j++)
+            for (int j = 0; j < TREND_STATS; j++)
                 row->history[step / width].values[j] += samples[step].values[j] / (double)width;
         }
     }

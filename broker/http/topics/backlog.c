@@ -181,7 +181,7 @@ static uint32_t waiting_in(struct broker_subscription *subscription,
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return 1;
     if (facts.is_marker || (broker_chunk_read(&facts, &chunk) && chunk.index)) return 0;
     if (facts.has_txn &&
-        broker_txn_sight(subscription->topic, entry, &facts) == BROKER_DISPATCH_SKIP)
+        broker_txn_decision(subscription->topic, entry, &facts) == BROKER_DISPATCH_SKIP)
         return 0;
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     return broker_batch_acks_left(broker_acks_batch(acks, entry->ordinal), facts.messages);
@@ -219,7 +219,7 @@ static bool reads_compacted_first(const struct broker_subscription *subscription
     const struct broker_topic *topic = subscription->topic;
     return subscription->place &&
            (!subscription->cursor || broker_place_is_before_log(subscription)) &&
-           (broker_compaction_figures(topic).ledger >= 0 || broker_compaction_lacks_ledger(topic));
+           (broker_compaction_stats(topic).ledger >= 0 || broker_compaction_lacks_ledger(topic));
 }
 
 static void each_from_front(struct topic_call *self) {

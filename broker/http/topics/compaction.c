@@ -22,10 +22,10 @@ static void each_status(struct topic_call *self) {
                                         [BROKER_COMPACTION_RUNNING] = "RUNNING",
                                         [BROKER_COMPACTION_SUCCESS] = "SUCCESS",
                                         [BROKER_COMPACTION_ERROR] = "ERROR"};
-    const struct broker_compaction_figures figures = broker_compaction_figures(self->topic);
+    const struct broker_compaction_stats stats = broker_compaction_stats(self->topic);
     self->call.result = json_object();
-    field_text(self->call.result, "status", rt_bytes_of(names[figures.status]));
-    field_text(self->call.result, "lastError", rt_bytes_of(figures.error));
+    field_text(self->call.result, "status", rt_bytes_of(names[stats.status]));
+    field_text(self->call.result, "lastError", rt_bytes_of(stats.error));
     topic_next(self);
 }
 

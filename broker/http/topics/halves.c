@@ -1,4 +1,4 @@
-// Shows the half messages of a companion topic, and stores the verdicts of operators.
+// Shows the half messages of a staging topic, and stores the verdicts of operators.
 #include "broker/parts/queues/halves/halves.h"
 
 #include "broker/http/call/fields.h"
@@ -22,10 +22,10 @@ static void refuse_closing(struct topic_call *self) {
     topic_refuse(self, 503, "The topic was closed during the request: try again");
 }
 
-static void companion_run(struct admin_call *call, topic_step *each) {
+static void staging_run(struct admin_call *call, topic_step *each) {
     struct topic_call *self = topic_call_of(call);
     if (!topic_named(self)) return;
-    if (!broker_name_is_companion(&self->name))
+    if (!broker_name_is_staging(&self->name))
         return admin_refuse(call, 412, "%s", BROKER_HALF_NAME_RULE);
     topic_run(call, TOPIC_ITSELF, each, topic_reply_result);
 }
@@ -102,7 +102,7 @@ static void get_halves(struct admin_call *call) {
         (!broker_queue_number_parse(rt_bytes_of(limit), &count) || !count || count > PAGE_MAX))
         return admin_refuse(call, 412, "limit is a number from 1 to %d", PAGE_MAX);
     listing->count_max = (unsigned)count;
-    companion_run(call, each_list);
+    staging_run(call, each_list);
 }
 
 // ONE ID
@@ -147,7 +147,7 @@ static void each_decide(struct topic_call *self) {
 static void id_run(struct admin_call *call, bool commits, topic_step *each) {
     halves_call_of(topic_call_of(call))->verdict = (struct broker_half_verdict){
         .id = admin_param_text(call, "id"), .commits = commits, .done = on_decided};
-    companion_run(call, each);
+    staging_run(call, each);
 }
 
 static void get_half(struct admin_call *call) {

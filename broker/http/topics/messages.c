@@ -8,8 +8,8 @@
 #include "broker/http/topics/topic_call.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/split/piece_search.h"
-#include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/shadow_outcomes.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/identity/role_account.h"
 #include "broker/service/offsets/copy_wait.h"
@@ -198,10 +198,10 @@ static void transactions(struct headers *to, struct broker_topic *topic,
         header_int(to, "X-Pulsar-txnid-most-bits", id.most);
         (void)broker_txn_on_topic(topic, &id, &first, &is_aborted);
         if (managed_ledger_is_shadow(topic->log) && !metadata->has_marker_type) {
-            const enum broker_dispatch_decision sight =
-                broker_txn_shadow_sight(topic, entry->ordinal);
-            is_aborted = sight == BROKER_DISPATCH_SKIP;
-            is_open = sight == BROKER_DISPATCH_WAIT;
+            const enum broker_dispatch_decision decision =
+                broker_txn_shadow_decision(topic, entry->ordinal);
+            is_aborted = decision == BROKER_DISPATCH_SKIP;
+            is_open = decision == BROKER_DISPATCH_WAIT;
         }
         rt_http_reply_header(to->request, "X-Pulsar-txn-aborted", is_aborted ? "true" : "false");
     }
@@ -441,15 +441,16 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
     struct broker_entry_facts facts;
     if (err) return topic_refuse(self, 500, "Failed to read the last message");
     err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
-    const enum broker_dispatch_decision sight = !err && managed_ledger_is_shadow(self->topic->log)
-                                                    ? broker_txn_sight(self->topic, entry, &facts)
-                                                    : BROKER_DISPATCH_SEND;
-    if (sight == BROKER_DISPATCH_WAIT) {
+    const enum broker_dispatch_decision decision =
+        !err && managed_ledger_is_shadow(self->topic->log)
+            ? broker_txn_decision(self->topic, entry, &facts)
+            : BROKER_DISPATCH_SEND;
+    if (decision == BROKER_DISPATCH_WAIT) {
         managed_backward_read_fini(read);
         return topic_refuse(self, 503,
                             "The outcome of a transaction is not known yet; repeat the request");
     }
-    if (sight == BROKER_DISPATCH_SKIP || (!err && is_hidden(self->topic, &facts)))
+    if (decision == BROKER_DISPATCH_SKIP || (!err && is_hidden(self->topic, &facts)))
         return last_read(self, read->ordinal - 1);
     // All earlier records are deleted, too.
     if (!err && is_deleted(self, entry, facts)) return last_read(self, 0);

@@ -70,7 +70,7 @@ struct cursor_flush {
 
 struct storing {
     struct topic_call *call;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     rt_err err;
     size_t count, left;
     struct cursor_flush flushes[];
@@ -79,7 +79,7 @@ struct storing {
 static void storing_end(struct storing *self) {
     struct topic_call *call = self->call;
     rt_err err = self->err;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     rt_free(self);
     if (err == RT_ETIMEDOUT)
         return topic_refuse(call, 500,
@@ -99,8 +99,8 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 
 // A cursor whose bookies fail tries again until it succeeds. A stopping broker waits for this call
 // before it closes its topics.
-static void patience_end(struct rt_timer *timer) {
-    struct storing *self = rt_container_of(timer, struct storing, patience);
+static void timeout_expire(struct rt_timer *timer) {
+    struct storing *self = rt_container_of(timer, struct storing, timeout);
     for (size_t i = 0; i < self->count; i++) {
         if (self->flushes[i].is_done || !managed_cursor_flush_cancel(&self->flushes[i].op))
             continue;
@@ -116,8 +116,8 @@ void topic_next_when_stored(struct topic_call *self, const struct broker_subscri
     struct storing *storing =
         rt_alloc_zero(1, sizeof(*storing) + count * sizeof(storing->flushes[0]));
     storing->call = self;
-    rt_timer_init(&storing->patience, self->topic->loop, patience_end, "admin.cursors_stored");
-    rt_timer_after(&storing->patience, STORED_MS * RT_NS_PER_MS);
+    rt_timer_init(&storing->timeout, self->topic->loop, timeout_expire, "admin.cursors_stored");
+    rt_timer_after(&storing->timeout, STORED_MS * RT_NS_PER_MS);
     for (; item; item = only ? NULL : item->hh.next) {
         if (!item->cursor) continue;
         struct cursor_flush *flush = &storing->flushes[storing->count++];

@@ -329,7 +329,7 @@ static void all_delete(struct schema_call *own) {
 static void delete_schema(struct admin_call *call) {
     struct broker_name name;
     bool is_forced = admin_query_is_true(call, "force", false);
-    if (admin_topic_of(call, &name) && broker_name_is_companion(&name))
+    if (admin_topic_of(call, &name) && broker_name_is_staging(&name))
         return admin_refuse(call, 412, "Half messages have the schema of the topic they are for");
     schema_call_run(own_of(call), is_forced ? all_erase : all_delete);
 }

@@ -10,10 +10,10 @@
 #include "broker/service/survey.h"
 #include "broker/topic/queue_topic.h"
 
-enum { PAGE_TOPICS = 2000, LANES = 64 };
+enum { PAGE_TOPICS = 2000, WORKERS = 64 };
 
 // Reads one topic after the other: its record, then its policies.
-struct lane {
+struct worker {
     struct listing *listing;
     const struct broker_name *name;
     json_t *row;  // borrowed from the call's result
@@ -27,22 +27,22 @@ struct listing {
     struct broker_wholes_query wholes;
     struct topic_policies_ask policies;
     struct broker_name *names;
-    size_t count, begun, busy_lanes;
+    size_t count, begun, busy_workers;
     const char *failure;
-    struct lane lanes[LANES];
+    struct worker workers[WORKERS];
 };
 
-static void lane_next(struct lane *lane);
+static void worker_next(struct worker *worker);
 
-static void lane_fail(struct lane *lane, const char *why) {
-    lane->listing->failure =
-        rt_arena_print(lane->listing->call->arena, "Cannot read the settings of %.*s: %s",
-                       (int)lane->name->full.size, (const char *)lane->name->full.data, why);
+static void worker_fail(struct worker *worker, const char *why) {
+    worker->listing->failure =
+        rt_arena_print(worker->listing->call->arena, "Cannot read the settings of %.*s: %s",
+                       (int)worker->name->full.size, (const char *)worker->name->full.data, why);
 }
 
 // ONE TOPIC
 
-static void companion_note(json_t *row, const struct broker_name *name) {
+static void staging_note(json_t *row, const struct broker_name *name) {
     struct rt_buf full = {0};
     struct broker_name target;
     if (broker_name_holds_delays(name)) broker_delays_target(name, &full);
@@ -54,8 +54,8 @@ static void companion_note(json_t *row, const struct broker_name *name) {
     rt_buf_fini(&full);
 }
 
-static json_t *row_of(const struct lane *lane, const struct broker_topic_record *record) {
-    const bool has_index = lane->listing->call->site->topics->spaces.settings.adds_indexes;
+static json_t *row_of(const struct worker *worker, const struct broker_topic_record *record) {
+    const bool has_index = worker->listing->call->site->topics->spaces.settings.adds_indexes;
     const struct rt_bytes nonce = broker_log_json_property(record->properties, BROKER_LOG_NONCE);
     json_t *row = json_object(), *properties = json_object(), *value;
     const char *key;
@@ -75,7 +75,8 @@ static json_t *row_of(const struct lane *lane, const struct broker_topic_record 
         rt_bytes_starts_with(nonce, RT_BYTES_LITERAL(BROKER_LOG_NONCE_OF_ROCKETMQ));
     if (nonce.size)
         json_object_set_new(row, "protocol", json_string(is_of_rocketmq ? "rocketmq" : "kafka"));
-    if (broker_half_role_of(lane->name, NULL) != BROKER_HALF_NONE) companion_note(row, lane->name);
+    if (broker_half_role_of(worker->name, NULL) != BROKER_HALF_NONE)
+        staging_note(row, worker->name);
     return row;
 }
 
@@ -88,13 +89,13 @@ static void policies_show(json_t *row, json_t *record) {
 }
 
 static void on_policies(struct broker_manage_request *request) {
-    struct lane *lane = rt_container_of(request, struct lane, request);
+    struct worker *worker = rt_container_of(request, struct worker, request);
     if (request->result.error)
-        lane_fail(lane, request->result.why);
+        worker_fail(worker, request->result.why);
     else if (request->result.value)
-        policies_show(lane->row, request->result.value);
+        policies_show(worker->row, request->result.value);
     broker_manage_fini(request);
-    lane_next(lane);
+    worker_next(worker);
 }
 
 static bool is_made_by_queue(const json_t *properties) {
@@ -104,64 +105,65 @@ static bool is_made_by_queue(const json_t *properties) {
 
 static void on_record(struct broker_record_watch *watch, rt_err err,
                       const struct broker_topic_record *record) {
-    struct lane *lane = rt_container_of(watch, struct lane, watch);
-    struct admin_call *call = lane->listing->call;
+    struct worker *worker = rt_container_of(watch, struct worker, watch);
+    struct admin_call *call = worker->listing->call;
     struct broker_principal principal;
     broker_record_watch_end(watch);
-    if (err && err != RT_ENOTFOUND) lane_fail(lane, rt_err_text(err));
-    if (err || is_made_by_queue(record->properties)) return lane_next(lane);
-    json_t *row = lane->row = row_of(lane, record);
+    if (err && err != RT_ENOTFOUND) worker_fail(worker, rt_err_text(err));
+    if (err || is_made_by_queue(record->properties)) return worker_next(worker);
+    json_t *row = worker->row = row_of(worker, record);
     if (json_object_setn_new(json_object_get(call->result, "topics"),
-                             (const char *)lane->name->local.data, lane->name->local.size, row)) {
-        lane_fail(lane, "its name is not UTF-8");
-        return lane_next(lane);
+                             (const char *)worker->name->local.data, worker->name->local.size,
+                             row)) {
+        worker_fail(worker, "its name is not UTF-8");
+        return worker_next(worker);
     }
-    lane->request = (struct broker_manage_request){.action = BROKER_MANAGE_READ_POLICIES,
-                                                   .topic = lane->name->full,
-                                                   .is_vouched = true,
-                                                   .is_permitted = true,
-                                                   .done = on_policies};
+    worker->request = (struct broker_manage_request){.action = BROKER_MANAGE_READ_POLICIES,
+                                                     .topic = worker->name->full,
+                                                     .is_vouched = true,
+                                                     .is_permitted = true,
+                                                     .done = on_policies};
     broker_principal_init(&principal, call->site->service, NULL);
     broker_principal_assume_broker(&principal);
-    broker_manage_start(&lane->request, &principal);
+    broker_manage_start(&worker->request, &principal);
     broker_principal_fini(&principal);
 }
 
-static void lane_next(struct lane *lane) {
-    struct listing *self = lane->listing;
+static void worker_next(struct worker *worker) {
+    struct listing *self = worker->listing;
     struct admin_call *call = self->call;
     if (admin_is_closing(call->admin)) self->failure = "The broker is stopping";
     if (!self->failure && self->begun < self->count) {
-        lane->name = &self->names[self->begun++];
-        lane->watch = (struct broker_record_watch){.read = on_record};
-        return broker_record_watch_start(&lane->watch, call->site->service, lane->name);
+        worker->name = &self->names[self->begun++];
+        worker->watch = (struct broker_record_watch){.read = on_record};
+        return broker_record_watch_start(&worker->watch, call->site->service, worker->name);
     }
-    if (--self->busy_lanes) return;
+    if (--self->busy_workers) return;
     if (self->failure) return admin_refuse(call, 503, "%s", self->failure);
     admin_reply_json(call, json_incref(call->result));
 }
 
 // THE PAGE
 
-static void lanes_start(struct listing *self) {
-    self->busy_lanes = LANES;
-    for (size_t i = 0; i < LANES; i++) {
-        self->lanes[i].listing = self;
-        lane_next(&self->lanes[i]);  // only the last one can answer here
+static void workers_start(struct listing *self) {
+    self->busy_workers = WORKERS;
+    for (size_t i = 0; i < WORKERS; i++) {
+        self->workers[i].listing = self;
+        worker_next(&self->workers[i]);  // only the last one can answer here
     }
 }
 
 static void on_caught_up(struct topic_policies_ask *ask, rt_err err) {
     struct listing *self = rt_container_of(ask, struct listing, policies);
     rt_buf_fini(&ask->record);
-    if (!err) return lanes_start(self);
+    if (!err) return workers_start(self);
     admin_refuse(self->call, 503, "Cannot read the policies of the topics: %s", rt_err_text(err));
 }
 
 // One exact read brings this broker's copy of all policies of the namespace up to date.
 static void policies_await(struct listing *self) {
     const struct broker_admin_site *site = self->call->site;
-    if (!self->count || !site->topics->policies) return lanes_start(self);
+    if (!self->count || !site->topics->policies) return workers_start(self);
     self->policies = (struct topic_policies_ask){
         .done = on_caught_up, .scope = TOPIC_POLICIES_LOCAL, .is_exact = true};
     topic_policies_get(site->topics->policies, site->service->loop, self->names, &self->policies);

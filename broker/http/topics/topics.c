@@ -131,7 +131,7 @@ static void each_terminate(struct topic_call *self) {
     struct terminate_call *own = rt_container_of(self, struct terminate_call, topic);
     if (broker_name_is_system(&self->topic->name))
         return topic_refuse(self, 405, "Termination of a system topic is not allowed");
-    if (broker_name_is_companion(&self->topic->name))
+    if (broker_name_is_staging(&self->topic->name))
         return topic_refuse(
             self, 405,
             "A topic of half messages cannot be terminated: it has to take their verdicts");
@@ -176,7 +176,7 @@ static void post_trim(struct admin_call *call) {
 
 static void on_truncated(struct broker_ending *ending, rt_err err) {
     struct topic_call *self = rt_container_of(ending, struct topic_call, ending);
-    if (err == RT_EBUSY && broker_name_is_companion(&self->name))
+    if (err == RT_EBUSY && broker_name_is_staging(&self->name))
         return topic_refuse(self, 409, "Half messages are open: commit them or roll them back");
     if (err) return topic_refuse(self, 500, "Failed to delete the messages: %s", rt_err_text(err));
     topic_next(self);

@@ -128,7 +128,7 @@ static void states_add(struct trace_call *own, json_t *message,
                                 omitted));
 }
 
-// The subscriptions of a companion say nothing about the fate of a half message.
+// The subscriptions of a staging topic say nothing about the fate of a half message.
 static void half_state_add(struct trace_call *own, json_t *message,
                            const struct broker_entry_message *item) {
     const struct broker_halves *halves = broker_halves_of(own->topic.topic);

@@ -12,7 +12,7 @@
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/queues/retries/sent_back.h"
 #include "broker/parts/replication/replication.h"
-#include "broker/parts/transactions/figures.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/topic/blocked_reason.h"
 
 // COUNTED_MAX: over a longer distance the unacknowledged entries are estimated.
@@ -146,13 +146,13 @@ static bool is_never_delivered(struct view *view) {
 
 static bool is_behind_transaction(struct view *view) {
     const struct broker_topic *topic = view->subscription->topic;
-    struct broker_txn_figures figures;
+    struct broker_txn_stats stats;
     if (view->subject->ordinal <= broker_topic_last_readable(topic)) return false;
-    broker_txn_topic_figures(topic, &figures);
-    if (!figures.open)
+    broker_txn_topic_stats(topic, &stats);
+    if (!stats.open)
         return state_set(view, "behindTransaction", "held until transactions are recovered");
     return state_set(view, "behindTransaction", "held until transaction %s has ended",
-                     transaction_set(view, figures.oldest));
+                     transaction_set(view, stats.oldest));
 }
 
 static bool is_expired(struct view *view) {

@@ -5,8 +5,8 @@
 #include "broker/http/call/fields.h"
 #include "broker/http/stats/topic_stats.h"
 #include "broker/http/topics/topic_call.h"
-#include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/pending_acks.h"
+#include "broker/parts/transactions/stats.h"
 #include "runtime/log.h"
 
 #define PATH "/admin/v3/transactions/"
@@ -54,22 +54,22 @@ static void watermarks_fill(struct topic_call *self, const struct broker_txn_wat
 // TOPICS
 
 static void each_buffer(struct topic_call *self) {
-    struct broker_txn_figures figures;
+    struct broker_txn_stats stats;
     if (!is_enabled(self)) return;
     json_t *out = self->call.result = json_object();
-    broker_txn_topic_figures(self->topic, &figures);
-    field_text(out, "state", rt_bytes_of(figures.state));
-    field_position(out, "maxReadPosition", figures.last_readable);
-    field_int(out, "lastSnapshotTimestamps", figures.snapshot_ms);
-    field_int(out, "ongoingTxnSize", figures.open);
+    broker_txn_topic_stats(self->topic, &stats);
+    field_text(out, "state", rt_bytes_of(stats.state));
+    field_position(out, "maxReadPosition", stats.last_readable);
+    field_int(out, "lastSnapshotTimestamps", stats.snapshot_ms);
+    field_int(out, "ongoingTxnSize", stats.open);
     field_int(out, "totalAbortedTransactions", broker_txn_aborted_count(self->topic));
     field_text(out, "snapshotType", RT_BYTES_LITERAL("Single"));
-    recovery_fill(out, figures.replay_began_ms, figures.replayed_ms);
-    watermarks_fill(self, figures.watermarks);
-    if (figures.open)
+    recovery_fill(out, stats.replay_began_ms, stats.replayed_ms);
+    watermarks_fill(self, stats.watermarks);
+    if (stats.open)
         field_text(out, "oldestTxn",
                    rt_bytes_of(rt_arena_print(self->call.arena, "(%" PRIu64 ",%" PRIu64 ")",
-                                              figures.oldest.most, figures.oldest.least)));
+                                              stats.oldest.most, stats.oldest.least)));
     topic_next(self);
 }
 
@@ -139,14 +139,14 @@ static struct broker_subscription *subscription_of(struct topic_call *self) {
 
 static void each_acks(struct topic_call *self) {
     const struct broker_subscription *subscription = subscription_of(self);
-    struct broker_ack_figures figures;
+    struct broker_ack_stats stats;
     if (!subscription) return;
-    broker_txn_ack_figures(subscription, &figures);
+    broker_txn_ack_stats(subscription, &stats);
     self->call.result = json_object();
-    field_text(self->call.result, "state", rt_bytes_of(figures.state));
-    watermarks_fill(self, figures.watermarks);
-    field_int(self->call.result, "ongoingTxnSize", figures.open);
-    recovery_fill(self->call.result, figures.replay_began_ms, figures.replayed_ms);
+    field_text(self->call.result, "state", rt_bytes_of(stats.state));
+    watermarks_fill(self, stats.watermarks);
+    field_int(self->call.result, "ongoingTxnSize", stats.open);
+    recovery_fill(self->call.result, stats.replay_began_ms, stats.replayed_ms);
     topic_next(self);
 }
 
@@ -188,11 +188,11 @@ static const char *entry_state(const struct broker_subscription *subscription,
                                struct proto_ml_position position, int64_t index) {
     const struct broker_ledger_list *spans = managed_ledger_spans(subscription->topic->log);
     uint64_t ordinal = broker_ordinal_of(spans, position);
-    struct broker_ack_figures figures;
-    broker_txn_ack_figures(subscription, &figures);
+    struct broker_ack_stats stats;
+    broker_txn_ack_stats(subscription, &stats);
     if (!ordinal) return "InvalidPosition";
     if (broker_acks_has(broker_subscription_acks(subscription), ordinal)) return "MarkDelete";
-    if (figures.state[0] == 'I') return "PendingAckNotReady";  // its log is being read
+    if (stats.state[0] == 'I') return "PendingAckNotReady";  // its log is being read
     return broker_txn_holds_entry(subscription, ordinal, index) ? "PendingAck" : "NotInPendingAck";
 }
 

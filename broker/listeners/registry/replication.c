@@ -5,7 +5,7 @@
 #include "broker/listeners/registry/store.h"
 
 struct replica {
-    struct broker_definition_lane *lane;
+    struct broker_definition_worker *worker;
     struct registry_store *store;
     struct registry_wait wait;
     void (*operation)(struct replica *self);  // NULL: none is in flight
@@ -14,7 +14,7 @@ struct replica {
 static void operation_end(struct replica *self, rt_err err, const char *why) {
     registry_store_leave(&self->wait);
     self->operation = NULL;
-    broker_definition_done(self->lane, err, why);
+    broker_definition_done(self->worker, err, why);
 }
 
 static void on_ready(struct registry_wait *wait, rt_err err) {
@@ -36,24 +36,24 @@ static void on_written(struct registry_wait *wait, rt_err err) {
 static void keys_list(struct replica *self) {
     json_t *records = self->store->model.records;
     for (void *at = json_object_iter(records); at; at = json_object_iter_next(records, at))
-        broker_definition_found(self->lane, json_object_iter_key(at));
+        broker_definition_found(self->worker, json_object_iter_key(at));
     operation_end(self, RT_OK, NULL);
 }
 
-static void lane_list(struct broker_definition_lane *lane) {
-    struct replica *self = lane->state;
+static void worker_list(struct broker_definition_worker *worker) {
+    struct replica *self = worker->state;
     self->operation = keys_list;
     registry_store_sync(self->store, &self->wait);
 }
 
 static void key_read(struct replica *self) {
-    self->lane->value =
-        json_deep_copy(json_object_get(self->store->model.records, self->lane->key));
+    self->worker->value =
+        json_deep_copy(json_object_get(self->store->model.records, self->worker->key));
     operation_end(self, RT_OK, NULL);
 }
 
-static void lane_read(struct broker_definition_lane *lane) {
-    struct replica *self = lane->state;
+static void worker_read(struct broker_definition_worker *worker) {
+    struct replica *self = worker->state;
     self->operation = key_read;
     registry_store_sync(self->store, &self->wait);
 }
@@ -68,8 +68,8 @@ static rt_err named_schema_check(const struct registry_model *model, const json_
 
 static void key_apply(struct replica *self) {
     const struct registry_model *model = &self->store->model;
-    const char *key = self->lane->key;
-    json_t *value = self->lane->value;
+    const char *key = self->worker->key;
+    json_t *value = self->worker->value;
     const json_t *local = json_object_get(model->records, key);
     const json_t *references = json_object_get(value, "references");
     const bool keeps_local = registry_has_text(local, "kind", "schema");
@@ -87,29 +87,29 @@ static void key_apply(struct replica *self) {
     registry_store_write(&self->wait, json_pack("{s:O?}", key, value));
 }
 
-static void lane_apply(struct broker_definition_lane *lane) {
-    struct replica *self = lane->state;
+static void worker_apply(struct broker_definition_worker *worker) {
+    struct replica *self = worker->state;
     self->operation = key_apply;
     registry_store_take_turn(self->store, &self->wait);
 }
 
-// THE LANE
+// THE WORKER
 
 static void on_changed(void *observer, const char *key) {
     broker_definition_changed(observer, key);
 }
 
-static void lane_open(struct broker_definition_lane *lane) {
-    struct replica *self = lane->state = RT_NEW(struct replica);
-    self->lane = lane;
+static void worker_open(struct broker_definition_worker *worker) {
+    struct replica *self = worker->state = RT_NEW(struct replica);
+    self->worker = worker;
     self->wait = (struct registry_wait){.ready = on_ready, .written = on_written};
-    self->store = registry_store_hold(lane->context, lane->space);
+    self->store = registry_store_hold(worker->context, worker->space);
     self->store->changed = on_changed;
-    self->store->observer = lane;
+    self->store->observer = worker;
 }
 
-static void lane_close(struct broker_definition_lane *lane) {
-    struct replica *self = lane->state;
+static void worker_close(struct broker_definition_worker *worker) {
+    struct replica *self = worker->state;
     self->store->changed = NULL;
     if (self->operation) operation_end(self, RT_ECANCELED, NULL);
     registry_store_release(self->store);
@@ -124,8 +124,8 @@ static bool has_messages(const char *key) {
 
 const struct broker_definition_kind registry_definitions = {.name = "schemas",
                                                             .has_messages = has_messages,
-                                                            .open = lane_open,
-                                                            .close = lane_close,
-                                                            .list = lane_list,
-                                                            .read = lane_read,
-                                                            .apply = lane_apply};
+                                                            .open = worker_open,
+                                                            .close = worker_close,
+                                                            .list = worker_list,
+                                                            .read = worker_read,
+                                                            .apply = worker_apply};

@@ -4,7 +4,7 @@
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
-#include "broker/listeners/rocketmq/groups/standings.h"
+#include "broker/listeners/rocketmq/groups/offset_caches.h"
 #include "broker/listeners/rocketmq/halves/state.h"
 #include "broker/listeners/rocketmq/pop/popper.h"
 #include "broker/listeners/rocketmq/pull/places.h"
@@ -108,7 +108,7 @@ static rocketmq_visitor_fn *const visitors[ROCKETMQ_SUBJECTS] = {
     [ROCKETMQ_TELL_CHANGES] = rocketmq_changes_visit,
     [ROCKETMQ_TELL_CLIENT] = rocketmq_client_visit,
     [ROCKETMQ_ASK_TOPIC] = rocketmq_directory_visit,
-    [ROCKETMQ_TELL_GROUP] = rocketmq_standing_visit};
+    [ROCKETMQ_TELL_GROUP] = rocketmq_offset_cache_visit};
 
 static const struct rocketmq_module modules[ROCKETMQ_MODULES] = {
     [ROCKETMQ_TOPICS] = {rocketmq_directory_open, rocketmq_directory_close,
@@ -117,9 +117,9 @@ static const struct rocketmq_module modules[ROCKETMQ_MODULES] = {
                           rocketmq_members_forget},
     [ROCKETMQ_WRITE] = {rocketmq_writing_open, rocketmq_lines_close, rocketmq_writing_destroy,
                         NULL},
-    [ROCKETMQ_GROUPS] = {rocketmq_groups_open, rocketmq_standings_close, rocketmq_groups_destroy,
-                         NULL},
-    [ROCKETMQ_HALVES] = {rocketmq_companions_open, rocketmq_companions_close, NULL,
+    [ROCKETMQ_GROUPS] = {rocketmq_groups_open, rocketmq_offset_caches_close,
+                         rocketmq_groups_destroy, NULL},
+    [ROCKETMQ_HALVES] = {rocketmq_staging_topics_open, rocketmq_staging_topics_close, NULL,
                          rocketmq_checkers_forget_conn},
     [ROCKETMQ_PULL] = {.forget_conn = rocketmq_places_forget},
     [ROCKETMQ_POP] = {.forget_conn = rocketmq_poppers_forget}};
@@ -230,7 +230,7 @@ static rt_err listener_open_loop(struct broker_listener *listener, struct broker
     broker_offset_owners_serve(server->service);
     for (size_t i = 0; i < ROCKETMQ_MODULES; i++)
         if (modules[i].open) modules[i].open(server);
-    rocketmq_surveys_serve(server, visitors);
+    rocketmq_fanouts_serve(server, visitors);
     broker_key_queries_serve(server->service);
     broker_leases_serve(server->service);
     return RT_OK;

@@ -52,7 +52,7 @@ struct consumer {
     uint64_t ack_timeout_ns;  // 0: none
     struct rt_timer ack_timer;
     struct rt_timer later;     // delivers what had to wait
-    struct rt_timer patience;  // closes the subscriber after the socket has ended
+    struct rt_timer timeout;   // closes the subscriber after the socket has ended
     bool has_left_out;         // a message that was too large was logged
 };
 
@@ -284,7 +284,7 @@ static void unsubscribed(struct broker_handle_call *call,
                          const struct broker_handle_result *result) {
     struct consumer *self = rt_container_of(call, struct consumer, unsubscribe);
     self->is_unsubscribing = false;
-    if (rt_timer_is_armed(&self->patience)) rt_timer_after(&self->patience, 0);
+    if (rt_timer_is_armed(&self->timeout)) rt_timer_after(&self->timeout, 0);
     if (self->session.phase == WEBSOCKET_CLOSING) return;
     if (result->status) websocket_session_fail(&self->session, WEBSOCKET_BAD_JSON);  // as in Pulsar
 }
@@ -346,8 +346,8 @@ static void on_ended(struct broker_subscriber_owner *owner,
     websocket_session_ended(&self->session, result);
 }
 
-static void on_patience(struct rt_timer *timer) {
-    struct consumer *self = rt_container_of(timer, struct consumer, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct consumer *self = rt_container_of(timer, struct consumer, timeout);
     broker_subscriber_close(self->subscriber, &self->session.closed);
 }
 
@@ -359,7 +359,7 @@ static void consumer_close(struct websocket_session *session) {
     unfinished_clear(&self->unfinished);
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
-        return rt_timer_after(&self->patience, UNSUBSCRIBE_MS * RT_NS_PER_MS);
+        return rt_timer_after(&self->timeout, UNSUBSCRIBE_MS * RT_NS_PER_MS);
     // A message that was only prefetched has killed no client.
     if (self->delivered && websocket_connection_is_lost(&session->conn))
         return broker_subscriber_close_lost(self->subscriber, &session->closed);
@@ -489,7 +489,7 @@ struct websocket_session *websocket_consumer_new(const struct websocket_opening 
         .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
     rt_timer_init(&self->ack_timer, rt_http_loop(request), on_ack_timer, "websocket.acks");
     rt_timer_init(&self->later, rt_http_loop(request), on_later, "websocket.deliver");
-    rt_timer_init(&self->patience, rt_http_loop(request), on_patience, "websocket.unsubscribe");
+    rt_timer_init(&self->timeout, rt_http_loop(request), on_timeout, "websocket.unsubscribe");
     self->subscriber =
         broker_subscriber_open(opening->service, opening->user, &options, &self->owner);
     rt_arena_fini(&arena);

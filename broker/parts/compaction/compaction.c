@@ -188,15 +188,15 @@ static void clean(struct broker_compaction *self) {
 
 void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const char *why) {
     struct broker_topic *topic = self->part.topic;
-    struct broker_compaction_figures *figures = &self->figures;
+    struct broker_compaction_stats *stats = &self->stats;
     uint64_t now_ms = broker_stats_now_ms(topic->topics);
     if (self->run)
-        figures->duration_ms = (rt_loop_now(topic->loop) - self->run->began_ns) / RT_NS_PER_MS;
-    figures->status = err ? BROKER_COMPACTION_ERROR : BROKER_COMPACTION_SUCCESS;
-    figures->failures += err != RT_OK;
-    figures->successes += err == RT_OK;
-    *(err ? &figures->failed_ms : &figures->succeeded_ms) = now_ms;
-    (void)snprintf(figures->error, sizeof(figures->error), "%s", err ? why : "");
+        stats->duration_ms = (rt_loop_now(topic->loop) - self->run->began_ns) / RT_NS_PER_MS;
+    stats->status = err ? BROKER_COMPACTION_ERROR : BROKER_COMPACTION_SUCCESS;
+    stats->failures += err != RT_OK;
+    stats->successes += err == RT_OK;
+    *(err ? &stats->failed_ms : &stats->succeeded_ms) = now_ms;
+    (void)snprintf(stats->error, sizeof(stats->error), "%s", err ? why : "");
     if (err && err != RT_ECANCELED)
         rt_log_warn("broker", "compaction failed topic=%s err=%s why=%s", topic->full,
                     rt_err_name(err), why);
@@ -229,8 +229,8 @@ static void on_stored(struct managed_op *op, rt_err err) {
     self->has_needed_tombstone = run->cleanup.has_needed_tombstone;
     if (self->settled[0].arrived <= self->kept) self->settled[0] = self->settled[1];
     if (run->is_cleanup && self->cursor) self->summary = run->cleanup.summary;
-    self->figures.removed = run->removed;
-    self->figures.removed_total += run->removed;
+    self->stats.removed = run->removed;
+    self->stats.removed_total += run->removed;
     rt_log_info("broker",
                 "compacted topic=%s ledger=%" PRId64 " entries=%" PRIu64 " bytes=%" PRIu64
                 " keys=%" PRIu64 " removed=%" PRIu64 " passes=%u",
@@ -279,13 +279,13 @@ static void on_new_open(struct broker_compacted_open *open, rt_err err) {
     broker_topic_wake(self->part.topic);
 }
 
-static void figures_add(struct broker_compaction_figures *figures,
-                        const struct broker_compaction_run *run, uint64_t took_ns) {
+static void stats_add(struct broker_compaction_stats *stats,
+                      const struct broker_compaction_run *run, uint64_t took_ns) {
     double seconds = (double)(took_ns + 1) / (double)RT_NS_PER_S;
-    figures->read_rate = (double)run->read_bytes / seconds;
-    figures->written_rate = (double)run->output.bytes / seconds;
-    for (unsigned i = 0; i < BROKER_WRITE_TIMES; i++) figures->latency[i] += run->output.latency[i];
-    figures->latency_us += run->output.latency_us;
+    stats->read_rate = (double)run->read_bytes / seconds;
+    stats->written_rate = (double)run->output.bytes / seconds;
+    for (unsigned i = 0; i < BROKER_WRITE_TIMES; i++) stats->latency[i] += run->output.latency[i];
+    stats->latency_us += run->output.latency_us;
 }
 
 void broker_compaction_take(struct broker_compaction *self) {
@@ -298,7 +298,7 @@ void broker_compaction_take(struct broker_compaction *self) {
 static void on_run(struct broker_compaction_run *run, rt_err err) {
     struct broker_topic *topic = run->stream.topic;
     struct broker_compaction *self = broker_compaction_of(topic);
-    figures_add(&self->figures, run, rt_loop_now(topic->loop) - run->began_ns);
+    stats_add(&self->stats, run, rt_loop_now(topic->loop) - run->began_ns);
     if (err || run->output.id < 0) return broker_compaction_run_end(self, err, rt_err_text(err));
     broker_compaction_take(self);
 }
@@ -419,8 +419,8 @@ void broker_compaction_run_now(struct broker_compaction *self) {
 rt_err broker_compaction_start(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY) return RT_EAGAIN;
     struct broker_compaction *self = part_get(topic);
-    if (self->figures.status == BROKER_COMPACTION_RUNNING) return RT_EBUSY;
-    self->figures.status = BROKER_COMPACTION_RUNNING;
+    if (self->stats.status == BROKER_COMPACTION_RUNNING) return RT_EBUSY;
+    self->stats.status = BROKER_COMPACTION_RUNNING;
     broker_compaction_queue(self);
     return RT_OK;
 }
@@ -428,7 +428,7 @@ rt_err broker_compaction_start(struct broker_topic *topic) {
 bool broker_compaction_is_due(const struct broker_topic *topic) {
     const struct broker_compaction *self = broker_compaction_of(topic);
     if (!is_on(topic) || topic->state != BROKER_TOPIC_READY) return false;
-    if (self && self->figures.status == BROKER_COMPACTION_RUNNING) return false;
+    if (self && self->stats.status == BROKER_COMPACTION_RUNNING) return false;
     if (broker_cleanup_is_on(topic) || (self && self->replaces_log)) return false;
     uint64_t bytes = self && self->cursor ? broker_stats_backlog_bytes(self->cursor)
                                           : managed_ledger_bytes_behind(topic->log, 0);

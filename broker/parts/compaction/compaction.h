@@ -23,7 +23,7 @@ enum broker_compaction_status {
 };
 
 // Since the topic was loaded.
-struct broker_compaction_figures {
+struct broker_compaction_stats {
     enum broker_compaction_status status;
     char error[128];                                         // of the last run; "" after a success
     uint64_t removed, succeeded_ms, failed_ms, duration_ms;  // of the last run
@@ -65,14 +65,14 @@ struct broker_compaction {
     unsigned deletions;       // of former ledgers, under way
     bool has_leftovers;       // one of them failed
     struct managed_op cleaning;
-    struct broker_compaction_figures figures;
+    struct broker_compaction_stats stats;
     struct rt_list queued;  // runs that wait for their turn
 };
 
 // Starts a compaction, or queues it: each loop runs one at a time. RT_EBUSY: the topic is being
 // compacted. RT_EAGAIN: the topic is being closed.
 rt_err broker_compaction_start(struct broker_topic *topic);
-struct broker_compaction_figures broker_compaction_figures(const struct broker_topic *topic);
+struct broker_compaction_stats broker_compaction_stats(const struct broker_topic *topic);
 
 // Uses a compacted ledger that a client has written, with the messages up to the position `upto`.
 // The cursor moves only if the ledger's metadata name this topic, and it can be opened. RT_EBUSY:

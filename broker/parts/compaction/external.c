@@ -24,14 +24,14 @@ rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t
     if (self->replaces_log) return RT_EINVAL;  // the client's ledger would lack the offsets
     // The client may have read replaced values from before a gap (compaction.c).
     if (!self->compacted && managed_ledger_last_before_gap(topic->log)) return RT_EINVAL;
-    if (self->figures.status == BROKER_COMPACTION_RUNNING || self->is_opening) return RT_EBUSY;
+    if (self->stats.status == BROKER_COMPACTION_RUNNING || self->is_opening) return RT_EBUSY;
     struct broker_compaction_run *run = self->run = RT_NEW(struct broker_compaction_run);
     run->stream.topic = topic;
     run->stream.end = broker_ordinal_upto(managed_ledger_spans(topic->log), upto);
     run->output.id = ledger;
     run->began_ns = rt_loop_now(topic->loop);
     self->is_external = true;
-    self->figures.status = BROKER_COMPACTION_RUNNING;
+    self->stats.status = BROKER_COMPACTION_RUNNING;
     broker_topic_hold(topic);
     self->adoption = ending;
     self->is_opening = true;

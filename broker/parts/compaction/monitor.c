@@ -106,7 +106,7 @@ void broker_compaction_check_policy(struct rt_timer *cleanup_check) {
     struct broker_topic *topic = compaction->part.topic;
     if (topic->state != BROKER_TOPIC_READY || !monitor_of(topic->topics)) return;
     broker_compaction_follow_policy(compaction);
-    if (compaction->figures.status == BROKER_COMPACTION_RUNNING) return;
+    if (compaction->stats.status == BROKER_COMPACTION_RUNNING) return;
     if (!broker_cleanup_is_on(topic)) return stale_cursor_delete(compaction);
     broker_topic_log_rules_apply(topic);  // closes a ledger that has become too old
     compaction->is_scheduled = broker_cleanup_is_due(compaction) && !broker_compaction_start(topic);

@@ -70,14 +70,14 @@ bool broker_compaction_is_away(const struct broker_topic *topic) {
     return last <= broker_subscription_acks(self->cursor)->done;
 }
 
-struct broker_compaction_figures broker_compaction_figures(const struct broker_topic *topic) {
+struct broker_compaction_stats broker_compaction_stats(const struct broker_topic *topic) {
     const struct broker_compaction *self = broker_compaction_of(topic);
-    struct broker_compaction_figures figures = {0};
-    if (self) figures = self->figures;
-    figures.ledger = -1;
-    if (!self || !self->compacted) return figures;
-    figures.ledger = self->compacted->id;
-    figures.ledger_entries = (uint64_t)self->compacted->count;
-    figures.ledger_bytes = (uint64_t)ledger_length(self->compacted->ledger);
-    return figures;
+    struct broker_compaction_stats stats = {0};
+    if (self) stats = self->stats;
+    stats.ledger = -1;
+    if (!self || !self->compacted) return stats;
+    stats.ledger = self->compacted->id;
+    stats.ledger_entries = (uint64_t)self->compacted->count;
+    stats.ledger_bytes = (uint64_t)ledger_length(self->compacted->ledger);
+    return stats;
 }

@@ -23,17 +23,17 @@ static void end(struct broker_compaction_stream *self, rt_err err) {
 }
 
 // Asks the features of the topic, as before a delivery.
-static enum broker_dispatch_decision sight_of(const struct broker_compaction_stream *self,
-                                              const struct managed_entry *entry) {
+static enum broker_dispatch_decision decision_of(const struct broker_compaction_stream *self,
+                                                 const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker)
         return BROKER_DISPATCH_SKIP;
-    for (; *kind && !sight; kind++) {
-        if ((*kind)->filter_entry) sight = (*kind)->filter_entry(self->cursor, entry, &facts);
+    for (; *kind && !decision; kind++) {
+        if ((*kind)->filter_entry) decision = (*kind)->filter_entry(self->cursor, entry, &facts);
     }
-    return sight;
+    return decision;
 }
 
 // Sets `offset`, and returns the one behind the entry. Entries that were compacted and trimmed
@@ -57,12 +57,13 @@ static int64_t offsets_count(struct broker_compaction_stream *self,
 static bool offer(struct broker_compaction_stream *self, const struct managed_entry *entry) {
     bool is_in_log = self->index < 0;
     if (!is_in_log && entry->ordinal >= self->first) return true;  // it is read from the log
-    enum broker_dispatch_decision sight = is_in_log ? sight_of(self, entry) : BROKER_DISPATCH_SEND;
-    if (sight == BROKER_DISPATCH_WAIT) {
+    enum broker_dispatch_decision decision =
+        is_in_log ? decision_of(self, entry) : BROKER_DISPATCH_SEND;
+    if (decision == BROKER_DISPATCH_WAIT) {
         rt_timer_after(&self->retry, WAIT_MS * RT_NS_PER_MS);
         return false;
     }
-    if (sight == BROKER_DISPATCH_DEFER) {
+    if (decision == BROKER_DISPATCH_DEFER) {
         self->end = entry->ordinal - 1;
         self->ordinal = entry->ordinal;
         entries_drop(self);
@@ -70,7 +71,7 @@ static bool offer(struct broker_compaction_stream *self, const struct managed_en
         return false;
     }
     int64_t behind = offsets_count(self, entry);
-    if (sight != BROKER_DISPATCH_SKIP && !self->take(self, entry)) return false;
+    if (decision != BROKER_DISPATCH_SKIP && !self->take(self, entry)) return false;
     self->next_offset = behind;
     return true;
 }

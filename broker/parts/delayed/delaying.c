@@ -80,7 +80,7 @@ static size_t take(struct broker_delays *index, uint64_t now_ms, uint64_t ordina
 void broker_delaying_look(struct broker_delaying *self) {
     uint64_t ordinals[TAKE_MAX], now_ms = now_ms_of(self->part.topic);
     if (self->is_closing || self->is_loading) return;
-    if (self->taker) return self->taker->due(self->taker);
+    if (self->recipient) return self->recipient->due(self->recipient);
     self->is_held = broker_delays_next_ms(&self->index) <= now_ms && is_held(self->part.topic);
     if (self->is_held) return arm(self, now_ms + RETRY_MS);
     size_t count = take(&self->index, now_ms, ordinals);
@@ -131,7 +131,7 @@ void broker_delaying_again(struct broker_delaying *self) {
     struct broker_subscription *subscription, *next;
     broker_delays_fini(&self->index);
     index_init(self);
-    if (self->taker) self->taker->lost(self->taker);
+    if (self->recipient) self->recipient->lost(self->recipient);
     HASH_ITER (hh, self->part.topic->subscriptions, subscription, next) {
         if (broker_subscription_is_shared(subscription))
             broker_subscription_disconnect(subscription);
@@ -153,12 +153,12 @@ static void destroy(struct broker_part *part) {
     rt_free(self);
 }
 
-// A TAKER
+// A RECIPIENT
 
 struct broker_delaying *broker_delaying_take_over(struct broker_topic *topic,
-                                                  struct broker_delay_taker *taker) {
+                                                  struct broker_delay_recipient *recipient) {
     struct broker_delaying *self = delaying_get(topic);
-    self->taker = taker;
+    self->recipient = recipient;
     return self;
 }
 

@@ -45,15 +45,16 @@ struct broker_delay_file {
 };
 
 // Another feature that fills and empties the index itself, in place of subscriptions.
-struct broker_delay_taker {
-    void (*due)(struct broker_delay_taker *taker);   // broker_delaying_pop may have an entry now
-    void (*lost)(struct broker_delay_taker *taker);  // the index was dropped
+struct broker_delay_recipient {
+    // broker_delaying_pop may have an entry now.
+    void (*due)(struct broker_delay_recipient *recipient);
+    void (*lost)(struct broker_delay_recipient *recipient);  // the index was dropped
 };
 
 struct broker_delaying {
     struct broker_part part;
     struct broker_delays index;
-    struct broker_delay_taker *taker;  // NULL: none
+    struct broker_delay_recipient *recipient;  // NULL: none
     struct rt_timer timer;
     uint64_t armed_ms;
     struct rt_list files;
@@ -65,11 +66,11 @@ struct broker_delaying {
     bool deletes;  // the topic is being deleted
 };
 
-// FOR A TAKER, which waits for the end of `is_loading`; the topic is woken then.
+// FOR A RECIPIENT, which waits for the end of `is_loading`; the topic is woken then.
 
 // To be called in `on_settings_change` of a later row. The result lasts as long as the topic.
 struct broker_delaying *broker_delaying_take_over(struct broker_topic *topic,
-                                                  struct broker_delay_taker *taker);
+                                                  struct broker_delay_recipient *recipient);
 void broker_delaying_add(struct broker_delaying *self, uint64_t ordinal, uint64_t at_ms);
 // As broker_delays_pop, with delivery times that are rounded up to multiples of `tick_ms`. After a
 // result of 0, `due` follows when there is more.

@@ -1,6 +1,6 @@
 #include "broker/parts/offsets/chunk_lookback.h"
 
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/storage/log/readers/scan.h"
 

@@ -1,5 +1,6 @@
-// An unnoted entry that cannot be read may be the last chunk of any earlier message (chunk_ties.h).
-// The entries in front of it then show which messages are incomplete, and only those are kept.
+// An unnoted entry that cannot be read may be the last chunk of any earlier message
+// (chunk_ranges.h). The entries in front of it then show which messages are incomplete, and only
+// those are kept.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_CHUNK_LOOKBACK_H

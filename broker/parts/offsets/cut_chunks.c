@@ -4,7 +4,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/recount.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/storage/log/thinning.h"
@@ -246,13 +246,13 @@ static enum broker_dispatch_decision scan_judge(const struct scan *self, struct 
         return BROKER_DISPATCH_SKIP;
     if (broker_position_compare(position, self->noted) <= 0 && known->has_end)
         return is_behind(known->end, cut) ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
-    // The log may have lost a chunk of the compacted ledger, and still have its tie.
+    // The log may have lost a chunk of the compacted ledger, and still have its chunk range.
     const uint64_t upto = broker_ordinal_upto(spans, position);
     const uint64_t first = broker_ledger_list_first(spans) + 1;
     const uint64_t ordinal = upto > first ? upto : first;
-    if (compacted_next(self) || last_passed(self) < broker_chunk_ties_end(offsets, ordinal))
+    if (compacted_next(self) || last_passed(self) < broker_chunk_ranges_end(offsets, ordinal))
         return BROKER_DISPATCH_WAIT;
-    return broker_chunk_ties_await(offsets, broker_tied_chunk_of(facts).key, ordinal)
+    return broker_chunk_ranges_await(offsets, broker_tied_chunk_of(facts).key, ordinal)
                ? BROKER_DISPATCH_SEND
                : BROKER_DISPATCH_SKIP;
 }
@@ -265,7 +265,7 @@ static bool reads_compacted(const struct broker_subscription *subscription,
            managed_ledger_has_dropped(subscription->topic->log, entry->ordinal);
 }
 
-enum broker_dispatch_decision broker_cut_chunks_sight(
+enum broker_dispatch_decision broker_cut_chunks_decision(
     const struct broker_subscription *subscription, struct broker_log_cut cut,
     const struct managed_entry *entry, const struct broker_entry_facts *facts) {
     struct broker_topic *topic = subscription->topic;
@@ -275,12 +275,12 @@ enum broker_dispatch_decision broker_cut_chunks_sight(
     if (topic->state != BROKER_TOPIC_READY) return BROKER_DISPATCH_WAIT;
     struct scan *self = scan_get(topic, cut, entry->position, reads_compacted(subscription, entry));
     if (!self) return BROKER_DISPATCH_WAIT;
-    const enum broker_dispatch_decision sight =
+    const enum broker_dispatch_decision decision =
         scan_judge(self, cut, facts, &chunk, entry->position);
-    self->has_answered = sight != BROKER_DISPATCH_WAIT;
+    self->has_answered = decision != BROKER_DISPATCH_WAIT;
     if (self->state == SCAN_IDLE && self->has_answered) scan_rest(self, SCAN_IDLE);
     if (self->state == SCAN_IDLE && !self->has_answered) scan_read(self);
-    return sight;
+    return decision;
 }
 
 bool broker_cut_chunks_are_sought(const struct broker_topic *topic, rt_err *err) {

@@ -1,7 +1,7 @@
 // Finds the chunked messages that a log start cuts. A message is deleted only with its last chunk,
 // and an earlier chunk does not say where that lies. So a SCAN reads ahead from the first chunk
 // that is asked about, notes the messages that have not ended at the log start, and seeks their
-// ends. A message without an end counts as deleted once it is given up (chunk_ties.h).
+// ends. A message without an end counts as deleted once it is given up (chunk_ranges.h).
 //
 // Nothing is stored. A scan holds its topic, and is freed some seconds after its last use.
 //
@@ -18,7 +18,7 @@ struct broker_log_cut {
 
 // For an entry below the log start. BROKER_DISPATCH_SEND: it is a chunk of a message that ends, or
 // may end, behind it. BROKER_DISPATCH_WAIT: that is not known yet, and the topic will be woken.
-enum broker_dispatch_decision broker_cut_chunks_sight(
+enum broker_dispatch_decision broker_cut_chunks_decision(
     const struct broker_subscription *subscription, struct broker_log_cut cut,
     const struct managed_entry *entry, const struct broker_entry_facts *facts);
 // Whether a scan is reading, and will wake the topic. If not, `*err` says why one has failed.

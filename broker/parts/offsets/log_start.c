@@ -117,7 +117,7 @@ enum broker_dispatch_decision broker_log_start_sees(struct broker_subscription *
         start ? count_below(broker_offsets_of(subscription->topic), start, entry, facts, 0) : 0;
     if (!count) return BROKER_DISPATCH_SEND;
     if (later_chunks_count(facts))
-        return broker_cut_chunks_sight(subscription, cut_of(subscription), entry, facts);
+        return broker_cut_chunks_decision(subscription, cut_of(subscription), entry, facts);
     if (count == facts->messages) return BROKER_DISPATCH_SKIP;
     // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
     bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);

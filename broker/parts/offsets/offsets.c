@@ -5,7 +5,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/jumps.h"
 #include "broker/parts/offsets/leap.h"
 #include "broker/parts/offsets/log_start.h"
@@ -115,8 +115,8 @@ static void origin_choose(struct broker_offsets *self) {
 }
 
 // No save has begun, so neither a client nor a shadow topic knows an offset of the count from 0.
-static void on_patience(struct rt_timer *timer) {
-    struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, timeout);
     rt_log_warn("broker", "offloaded messages are slow to read, and are counted backwards topic=%s",
                 self->part.topic->full);
     broker_offsets_survey_abandon(self);
@@ -158,7 +158,7 @@ static void on_surveyed(struct broker_offsets *self, rt_err err) {
     if (err == RT_EAGAIN && topic->state == BROKER_TOPIC_LOADING) return load_release(self);
     if (err) return step_failed(self, "counted", err);
     step_soon(self);
-    if (topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->patience)) return;
+    if (topic->state != BROKER_TOPIC_READY || rt_timer_is_armed(&self->timeout)) return;
     if (rt_loop_now(topic->loop) - self->saved_ns >= PROGRESS_SAVE_MS * RT_NS_PER_MS)
         self->wants_save = true;
     if (!self->is_known) return;
@@ -180,7 +180,7 @@ static void on_saved(struct broker_offsets_save *save, rt_err err) {
 
 static void save_start(struct broker_offsets *self) {
     publishes_release(self);  // they never wait for the metadata service
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     self->save = RT_NEW(struct broker_offsets_save);
     self->save->done = on_saved;
     self->unnoted.is_unsaved = false;
@@ -221,8 +221,8 @@ static void newer_count(struct broker_offsets *self) {
         return broker_offsets_survey_newer(self, on_surveyed);
     if (topic->state == BROKER_TOPIC_LOADING) return load_release(self);
     if (!self->saved_ns && !broker_offsets_are_recorded(topic) &&
-        !rt_timer_is_armed(&self->patience))
-        rt_timer_after(&self->patience, SMALL_OFFLOADED_MAX_MS * RT_NS_PER_MS);
+        !rt_timer_is_armed(&self->timeout))
+        rt_timer_after(&self->timeout, SMALL_OFFLOADED_MAX_MS * RT_NS_PER_MS);
     broker_offsets_survey_newer(self, on_surveyed);
     publishes_release(self);
 }
@@ -311,7 +311,7 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     broker_part_add(topic, &self->part, &broker_part_offsets);
     rt_list_init(&self->queries);
     rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
-    rt_timer_init(&self->patience, topic->loop, on_patience, "broker.offsets_patience");
+    rt_timer_init(&self->timeout, topic->loop, on_timeout, "broker.offsets_patience");
     self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
     self->began_ms = (int64_t)broker_stats_now_ms(topic->topics);
     self->noted_from = INT64_MAX;
@@ -369,7 +369,7 @@ static void on_dispatch_wake(struct broker_part *part) {
 static void on_topic_close(struct broker_part *part, bool deletes) {
     (void)deletes;
     rt_timer_cancel(&offsets_of(part)->timer);
-    rt_timer_cancel(&offsets_of(part)->patience);
+    rt_timer_cancel(&offsets_of(part)->timeout);
     on_dispatch_wake(part);
 }
 
@@ -378,7 +378,7 @@ static void destroy(struct broker_part *part) {
     assert(!self->survey && !self->save && rt_list_is_empty(&self->queries));
     broker_segments_fini(&self->segments);
     rt_buf_fini(&self->jumps);
-    broker_chunk_ties_free(self);
+    broker_chunk_ranges_free(self);
     rt_free(self);
 }
 
@@ -408,13 +408,14 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
         return BROKER_PUBLISH_REJECT;
     }
     if (!publish->facts->is_chunk || is_shadow(offsets_of(part))) return BROKER_PUBLISH_CONTINUE;
-    return broker_chunk_ties_publish(offsets_of(part), publish, earlier_pending(part, publish));
+    return broker_chunk_ranges_publish(offsets_of(part), publish, earlier_pending(part, publish));
 }
 
 static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count) {
     if (count && self->next < self->floor) self->next = self->floor;
     struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count,
-                                        self->has_stamped_chunk, broker_chunk_ties_lack_copy(self)};
+                                        self->has_stamped_chunk,
+                                        broker_chunk_ranges_lack_copy(self)};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
         if (window->count && window->timestamp > stamp.timestamp_bound)
@@ -462,7 +463,7 @@ static void on_append_done(struct broker_part *part, struct broker_publish *publ
     self->windows[note->window].count--;
     if (!publish->is_appended) self->next = publish->offset;
     if (err) return;
-    if (note->chunk.key) broker_chunk_ties_note(self, note->chunk, publish->add.ordinal);
+    if (note->chunk.key) broker_chunk_ranges_note(self, note->chunk, publish->add.ordinal);
     int64_t end = publish->offset + publish->stored.messages;
     entry_stored(self, publish->offset,
                  (struct broker_segment){.ledger = publish->add.position.ledger,
@@ -553,7 +554,7 @@ static void unnoted_look_after(struct broker_offsets *self, uint64_t consumed) {
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     const bool cursor_decides = consumed < self->unnoted.last &&
                                 (consumed < start || last_unretained(self, first + 1) > first);
-    broker_chunk_ties_search(self, cursor_decides ? consumed : start);
+    broker_chunk_ranges_search(self, cursor_decides ? consumed : start);
     if (!self->unnoted.is_unsaved) return;
     self->wants_save = true;  // or each load would begin the wait for more chunks anew
     step_soon(self);
@@ -564,8 +565,8 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
     broker_offsets_forget_trimmed(self);
     if (broker_offsets_summary_due(self)) step_soon(self);
     if (self->is_known && !is_shadow(self)) unnoted_look_after(self, *consumed);
-    const uint64_t unretained = self->ties ? last_unretained(self, *consumed) : *consumed;
-    *consumed = broker_chunk_ties_trim(self, *consumed, unretained);
+    const uint64_t unretained = self->ranges ? last_unretained(self, *consumed) : *consumed;
+    *consumed = broker_chunk_ranges_trim(self, *consumed, unretained);
     expired_ledger_close(self, *consumed);
     if (is_shadow(self) || *consumed <= self->trimmable) return true;
     *consumed = self->trimmable;
@@ -581,7 +582,7 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
 static uint64_t offsets_discard(const struct broker_part *part) {
     const struct broker_offsets *self = offsets_of(part);
     const uint64_t below = broker_segments_last_below(&self->segments, self->deleted_below);
-    const uint64_t deleted = broker_chunk_ties_limit(self, below), expired = last_expired(self);
+    const uint64_t deleted = broker_chunk_ranges_limit(self, below), expired = last_expired(self);
     return deleted > expired ? deleted : expired;
 }
 

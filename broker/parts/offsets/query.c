@@ -64,7 +64,7 @@ static bool walk_goes_on(struct inquiry *self, rt_err err) {
 
 static bool has_no_record(struct broker_topic *topic, const struct broker_walked_entry *entry) {
     return entry->facts.is_marker ||
-           broker_txn_sight(topic, entry->stored, &entry->facts) == BROKER_DISPATCH_SKIP;
+           broker_txn_decision(topic, entry->stored, &entry->facts) == BROKER_DISPATCH_SKIP;
 }
 
 static bool position_visit(struct broker_offset_walk *walk,
@@ -146,13 +146,13 @@ static int64_t first_record_of(struct inquiry *self, const struct broker_walked_
 static bool record_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
     struct inquiry *self = inquiry_of(walk);
     struct broker_offset_answer *answer = &self->query->answer;
-    enum broker_dispatch_decision sight =
+    enum broker_dispatch_decision decision =
         entry->facts.is_marker ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
     if (!entry->facts.is_marker && entry->facts.has_txn && entry->stored->ordinal)
-        sight = broker_txn_sight(walk->topic, entry->stored, &entry->facts);
+        decision = broker_txn_decision(walk->topic, entry->stored, &entry->facts);
     if (entry->offset > answer->offset) answer->offset = entry->offset;
-    self->is_found = self->visits++ >= VISITS_MAX || sight == BROKER_DISPATCH_WAIT;
-    if (self->is_found || sight == BROKER_DISPATCH_SKIP) return !self->is_found;
+    self->is_found = self->visits++ >= VISITS_MAX || decision == BROKER_DISPATCH_WAIT;
+    if (self->is_found || decision == BROKER_DISPATCH_SKIP) return !self->is_found;
     const int64_t offset = first_record_of(self, entry, answer->offset);
     if (offset < 0) return true;
     answer->offset = offset;

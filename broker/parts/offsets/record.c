@@ -1,6 +1,6 @@
 #include "broker/parts/offsets/record.h"
 
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/jumps.h"
 #include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
@@ -101,7 +101,7 @@ void broker_offsets_record_read(struct broker_offsets *self) {
     segments_read(self, info, (struct broker_offset_point){ordinal, frontier.offset});
     frontier_adopt(self, &frontier, ordinal);
     broker_jumps_read(self, value_of(info->properties, info->property_count, JUMPS_KEY));
-    if (!is_shadow) broker_chunk_ties_read(self, frontier_text_of(info));
+    if (!is_shadow) broker_chunk_ranges_read(self, frontier_text_of(info));
     self->has_origin = true;
     if (!is_missing) return;
     // A broker that knows no offsets has trimmed the log, perhaps with later stamps.
@@ -172,7 +172,7 @@ static bool record_edit(struct managed_op *op, struct managed_draft *draft) {
     frontier->may_be_trimmed |=
         save->releases_all || frontier->position.entry < 0 || broker_offsets_end_is_closed(self);
     broker_offset_frontier_encode(frontier, &text);
-    broker_chunk_ties_write(save->offsets, &text);
+    broker_chunk_ranges_write(save->offsets, &text);
     next->properties =
         value_set(draft->arena, next->properties, &next->property_count, KEY, rt_buf_bytes(&text));
     rt_buf_clear(&text);

@@ -32,7 +32,7 @@ struct broker_offsets {
     struct rt_timer timer;                // of the next step
     rt_err last_err;                      // is not logged again
     unsigned survey_rounds;
-    struct rt_timer patience;  // is armed while a count from 0 depends on the object store
+    struct rt_timer timeout;  // is armed while a count from 0 depends on the object store
 
     // The record (record.h).
     int64_t deleted_below;
@@ -44,13 +44,13 @@ struct broker_offsets {
     bool is_unrecorded;
     bool wants_save, trims_after_save;
 
-    // Chunked messages (chunk_ties.h).
+    // Chunked messages (chunk_ranges.h).
     bool has_stamped_chunk;          // since the load
     int64_t copy_end;                // a stamped copy is pending while the segments end below it
-    struct broker_chunk_ties *ties;  // NULL: no chunk is known
+    struct broker_chunk_ranges *ranges;  // NULL: no chunk is known
     int64_t began_ms;                // the time of the load, or when the topic got offsets
     struct broker_unnoted {
-        uint64_t last;        // the entries up to this ordinal may have chunks without a tie
+        uint64_t last;  // the entries up to this ordinal may have chunks without a chunk range
         int64_t until_ms;     // their messages may go on until then
         uint64_t from, upto;  // those behind `from` have been read and noted up to `upto`
         bool is_reading, is_unsaved;

@@ -4,7 +4,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/records.h"
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/jumps.h"
 #include "broker/parts/offsets/leap.h"
 #include "broker/storage/log/thinning.h"
@@ -116,7 +116,7 @@ static void entry_count(struct broker_offset_survey *self, const struct managed_
     bool has_stamp = is_decoded && broker_offset_stamp_read(&facts.parts, &stamp);
     if (has_stamp) stamp_align(self, stamp.offset);
     if (is_decoded)
-        broker_chunk_ties_note(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
+        broker_chunk_ranges_note(self->offsets, broker_tied_chunk_of(&facts), entry->ordinal);
     const bool has_leaped = is_decoded && !has_stamp && floor_take(self);
     int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
     if (is_decoded) end += broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
@@ -190,7 +190,7 @@ static void on_probed(struct managed_read *read, rt_err err) {
     if (read->first == first) self->first_offset = stamp.offset;
     if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
     if (stamp.follows_chunk && !managed_ledger_is_shadow(topic->log))
-        broker_chunk_ties_assume(self->offsets, first - 1, stamp.follows_copied_chunk);
+        broker_chunk_ranges_assume(self->offsets, first - 1, stamp.follows_copied_chunk);
     const struct broker_segment all = {
         .ledger = self->ledger,
         .end = {self->last, stamp.offset + broker_offsets_taken(&facts, &stamp)},

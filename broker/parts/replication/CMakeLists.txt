@@ -1,5 +1,5 @@
 # Geo-replication: sends what is published here to other clusters.
-gem_library(gem_broker_replication SOURCES cluster_data.c compacted_backlog.c copy_doubt.c entry_sight.c feed_starts.c markers.c memory_share.c migration.c policy.c queue_copies.c
+gem_library(gem_broker_replication SOURCES cluster_data.c compacted_backlog.c copy_doubt.c entry_decision.c feed_starts.c markers.c memory_share.c migration.c policy.c queue_copies.c
         reloading.c remote.c remote_topic.c replicated_subscriptions.c replication.c replicator.c
         replicator_read.c replicator_send.c restore_hold.c settling.c
         positions/arrival.c positions/group_state.c positions/intake.c positions/lacks.c positions/origins.c

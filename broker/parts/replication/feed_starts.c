@@ -11,7 +11,7 @@
 
 #define START "geminga.feedStart"
 
-enum { PATIENCE_MS = 15000, RETRY_MS = 500, END_SIZE = 18 };
+enum { TIMEOUT_MS = 15000, RETRY_MS = 500, END_SIZE = 18 };
 
 // A subscription of release 0.3 may have begun earlier, which costs only duplicates.
 void feed_start_note(struct broker_subscription *subscription) {
@@ -101,7 +101,7 @@ rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscripti
     struct rt_buf key = {0};
     rt_buf_print(&key, "%s/%" PRIx64 "/%s%c", cursor->name, queue_id, partition, 0);
     if (!self->known) self->known = json_object();
-    if (!self->peer && now_ns > self->paused_ns + PATIENCE_MS * RT_NS_PER_MS) self->failing_ns = 0;
+    if (!self->peer && now_ns > self->paused_ns + TIMEOUT_MS * RT_NS_PER_MS) self->failing_ns = 0;
     const json_t *start = json_object_get(self->known, (const char *)key.data);
     if (!start && !self->peer && now_ns >= self->paused_ns) {
         if (request_send(self, cursor, partition)) {
@@ -114,7 +114,7 @@ rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscripti
     rt_buf_fini(&key);
     *ledger = json_integer_value(start);
     if (start) return RT_OK;
-    if (!self->failing_ns || now_ns - self->failing_ns <= PATIENCE_MS * RT_NS_PER_MS)
+    if (!self->failing_ns || now_ns - self->failing_ns <= TIMEOUT_MS * RT_NS_PER_MS)
         return RT_EBUSY;
     if (!self->has_warned)
         rt_log_warn(

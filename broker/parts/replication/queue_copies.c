@@ -13,7 +13,7 @@
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 
-enum { SENDER_PATIENCE_MS = 15000, ANSWER_PATIENCE_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
+enum { SENDER_TIMEOUT_MS = 15000, ANSWER_TIMEOUT_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
 enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000, CLOSE_AGAIN_MS = 100 };
 enum { QUESTION = 0, YES = 1, LATE = 2, PAYLOAD_SIZE = 9 };
 
@@ -91,7 +91,7 @@ rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes clu
     if (id) return start_check(self, cursor, (uint64_t)json_integer_value(id), partition, entry);
     const uint64_t now_ns = rt_loop_now(topic->loop);
     if (!self->doubted_ns) self->doubted_ns = now_ns;
-    return now_ns - self->doubted_ns < SENDER_PATIENCE_MS * RT_NS_PER_MS ? RT_EAGAIN : RT_ENOTFOUND;
+    return now_ns - self->doubted_ns < SENDER_TIMEOUT_MS * RT_NS_PER_MS ? RT_EAGAIN : RT_ENOTFOUND;
 }
 
 // The name of a replicator is "pulsar.repl.FROM-->TO".
@@ -245,7 +245,7 @@ bool queue_copies_admit_report(struct broker_subscription *subscription, struct 
     const json_t *told = json_object_getn(self->late, name, cluster.size);
     if (!told && replication_removal_admit(subscription, removed_ms)) return true;
     const json_int_t now_ms = (json_int_t)(rt_loop_now(topic->loop) / RT_NS_PER_MS);
-    if (told && now_ms - json_integer_value(json_array_get(told, 0)) < ANSWER_PATIENCE_MS)
+    if (told && now_ms - json_integer_value(json_array_get(told, 0)) < ANSWER_TIMEOUT_MS)
         return false;
     if (!told)
         rt_log_warn("broker",
@@ -285,12 +285,12 @@ bool queue_copies_are_unused(struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
         struct broker_replication_view view;
         if (!broker_replication_view(at, &view) || !may_have_copy(self, at, &view)) continue;
-        have_agreed &= age_ms < ANSWER_PATIENCE_MS &&
+        have_agreed &= age_ms < ANSWER_TIMEOUT_MS &&
                        json_object_get(self->agreed, broker_replication_cluster(at));
         are_connected &= view.is_connected;
     }
     if (have_agreed || !are_connected || age_ms < self->pause_ms) return have_agreed;
-    if (self->pause_ms < QUESTION_PAUSE_MAX_MS) self->pause_ms += ANSWER_PATIENCE_MS;
+    if (self->pause_ms < QUESTION_PAUSE_MAX_MS) self->pause_ms += ANSWER_TIMEOUT_MS;
     self->question = rt_random_between(rt_loop_random(topic->loop), 1, INT64_MAX);
     self->asked_ns = now_ns;
     json_object_clear(self->agreed);

@@ -104,7 +104,7 @@ static void on_client_closed(struct rt_task *task) {
 
 static void peer_maybe_close(struct replication_peer *peer) {
     if (!peer->is_former || peer->users) return;
-    rt_timer_cancel(&peer->patience);
+    rt_timer_cancel(&peer->timeout);
     rt_task_init(&peer->closed, on_client_closed, "broker.replication_client");
     client_close(peer->client, &peer->closed);
 }
@@ -128,8 +128,8 @@ bool replication_peer_creates_topics(const struct replication_peer *peer) {
 
 // The other cluster does not answer. Its end of the connections shows it that the producers are
 // gone.
-static void patience_fire(struct rt_timer *timer) {
-    client_disconnect(rt_container_of(timer, struct replication_peer, patience)->client);
+static void timeout_fire(struct rt_timer *timer) {
+    client_disconnect(rt_container_of(timer, struct replication_peer, timeout)->client);
 }
 
 // Replicators leave the old client when they are told.
@@ -137,7 +137,7 @@ static void peer_replace(struct replication_remote *remote, struct replication_p
     struct replication_peer *former = remote->peer;
     remote->peer = peer;
     if (former) former->is_former = true;
-    if (former) rt_timer_after(&former->patience, CLOSE_MS * RT_NS_PER_MS);
+    if (former) rt_timer_after(&former->timeout, CLOSE_MS * RT_NS_PER_MS);
     rt_list_each_safe (node, &remote->users) {
         struct replication_remote_user *user =
             rt_container_of(node, struct replication_remote_user, link);
@@ -170,7 +170,7 @@ static void peer_new(struct replication_remote *remote) {
     struct replication_peer *peer = RT_NEW(struct replication_peer);
     struct rt_why why = {{0}};
     peer->remote = remote;
-    rt_timer_init(&peer->patience, remote->remotes->loop, patience_fire, "broker.replication_peer");
+    rt_timer_init(&peer->timeout, remote->remotes->loop, timeout_fire, "broker.replication_peer");
     remote->peer_count++;
     if (replication_cluster_data_read(rt_buf_bytes(&remote->record), remote->remotes->config,
                                       &peer->arena, &peer->data, &why)) {

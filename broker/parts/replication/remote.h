@@ -25,7 +25,7 @@ struct replication_peer {
     struct rt_arena arena;
     unsigned users;
     bool is_former;
-    struct rt_timer patience;  // of producers that are being closed, when it is a former one
+    struct rt_timer timeout;  // of producers that are being closed, when it is a former one
     struct rt_task closed;
 };
 

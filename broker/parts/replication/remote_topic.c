@@ -109,7 +109,7 @@ static void ask(struct replication_remote_topic *self, enum replication_topic_st
 }
 
 static void refused(struct replication_remote_topic *self) {
-    static const char *const wishes[] = {
+    static const char *const requests[] = {
         [TOPIC_IDENTIFYING] = "identify the topic",  [TOPIC_COMPARING] = "read partitions",
         [TOPIC_CREATING] = "create the topic",       [TOPIC_GROWING] = "add partitions",
         [TOPIC_READING_CONFIGS] = "read properties", [TOPIC_CONFIGURING] = "set properties"};
@@ -126,10 +126,10 @@ static void refused(struct replication_remote_topic *self) {
     else if (status == 401 || status == 403)
         snprintf(self->why, sizeof(self->why),
                  "the role of this broker may not %s there; make it a superuser of that cluster",
-                 wishes[self->step]);
+                 requests[self->step]);
     else
         snprintf(self->why, sizeof(self->why), "its admin API answered %d when asked to %s%s%s",
-                 status, wishes[self->step], reason ? ": " : "", reason ? reason : "");
+                 status, requests[self->step], reason ? ": " : "", reason ? reason : "");
     json_decref(answer);
     // Replication needs no further permission because one client has read the topic by offset.
     if (self->step < TOPIC_READING_CONFIGS || (status != 401 && status != 403))

@@ -17,7 +17,7 @@
 enum {
     QUEUE_BYTES = 64 << 20,
     QUEUE_COUNT_MAX = 1000000,
-    PATIENCE_S = 10,      // without an answer of the other cluster, then it counts as a standstill
+    TIMEOUT_S = 10,       // without an answer of the other cluster, then it counts as a standstill
     PAUSE_MIN_MS = 5000,  // the longest pause between attempts, while there are few topics
     PAUSE_PER_TOPIC_MS = 10,
     UNSUPPORTED_PAUSE_MS = 60000  // while the other cluster takes no queues
@@ -112,16 +112,15 @@ void replicator_stand(struct broker_replicator *self, enum replication_side side
     rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
 }
 
-void replicator_patience_begin(struct broker_replicator *self) {
+void replicator_timeout_begin(struct broker_replicator *self) {
     self->progress_ns = rt_loop_now(self->loop);
-    if (!rt_timer_is_armed(&self->patience))
-        rt_timer_after(&self->patience, PATIENCE_S * RT_NS_PER_S);
+    if (!rt_timer_is_armed(&self->timeout)) rt_timer_after(&self->timeout, TIMEOUT_S * RT_NS_PER_S);
 }
 
 // Reports what no error does: the other cluster is silent, or there is no client for it.
-static void patience_fire(struct rt_timer *timer) {
-    struct broker_replicator *self = rt_container_of(timer, struct broker_replicator, patience);
-    uint64_t end_ns = self->progress_ns + PATIENCE_S * RT_NS_PER_S;
+static void timeout_fire(struct rt_timer *timer) {
+    struct broker_replicator *self = rt_container_of(timer, struct broker_replicator, timeout);
+    uint64_t end_ns = self->progress_ns + TIMEOUT_S * RT_NS_PER_S;
     bool waits = self->in_flight || replication_schemas_are_busy(&self->schemas);
     const bool is_answered = self->state == REPLICATOR_STARTED && !waits;
     if (self->is_idle || (is_answered && !self->taken.is_storing)) return;
@@ -336,7 +335,7 @@ void replicator_start(struct broker_replicator *self) {
     if (self->is_idle && !replicator_has_backlog(self)) return;
     self->is_idle = false;
     if (self->queue_id) consumed_skip(self);
-    replicator_patience_begin(self);
+    replicator_timeout_begin(self);
     self->peer = replication_peer_hold(&self->user);
     if (!self->peer) return;  // remote_changed follows
     self->holds_topic = true;
@@ -387,7 +386,7 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
     rt_list_init(&self->sends);
     rt_flush_init(&self->flush, flush_run, "broker.replicator");
     rt_timer_init(&self->timer, topic->loop, timer_fire, "broker.replicator");
-    rt_timer_init(&self->patience, topic->loop, patience_fire, "broker.replicator_patience");
+    rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.replicator_patience");
     replication_remote_join(remotes, cluster, &self->user);
     return self;
 }
@@ -414,7 +413,7 @@ void broker_replicator_close(struct broker_replicator *self) {
     self->is_closing = true;
     self->cursor = NULL;
     rt_list_remove(&self->link);
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     stop(self);
     topic_drop(self);
     replicator_maybe_free(self);

@@ -74,7 +74,7 @@ struct broker_replicator {
     struct rt_task stopped;
     struct rt_timer timer;  // the next attempt, or the end of a pause of a rate limit
     struct replication_standstill standstill;
-    struct rt_timer patience;            // while it waits for the other cluster
+    struct rt_timer timeout;             // while it waits for the other cluster
     uint64_t progress_ns;                // since when it does
     bool needs_schema;                   // the other cluster admits no producer without one
     bool doubts_copies;                  // stored with the cursor

@@ -34,7 +34,7 @@ void replicator_entries_drop(struct broker_replicator *self);
 void replicator_recovered(struct broker_replicator *self);
 void replicator_fail(struct broker_replicator *self, const char *why);
 void replicator_stand(struct broker_replicator *self, enum replication_side side, const char *why);
-void replicator_patience_begin(struct broker_replicator *self);
+void replicator_timeout_begin(struct broker_replicator *self);
 
 // replicator_send.c
 // The other cluster may have the messages in flight. If they are skipped and trimmed here, that is

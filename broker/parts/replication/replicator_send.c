@@ -1,10 +1,11 @@
-// The sending side of a replicator: an entry from its sight to the other cluster's receipt.
+// The sending side of a replicator: an entry from the decision to send it to the other cluster's
+// receipt.
 #include <assert.h>
 #include <stdio.h>
 
 #include "broker/forms/version.h"
 #include "broker/parts/replication/copy_doubt.h"
-#include "broker/parts/replication/entry_sight.h"
+#include "broker/parts/replication/entry_decision.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replicator_private.h"
@@ -109,7 +110,7 @@ static bool taken_store(struct broker_replicator *self) {
     self->taken.range = range;
     self->taken.is_storing = true;
     self->taken.grace_ns = UINT64_MAX;
-    if (!self->in_flight) replicator_patience_begin(self);
+    if (!self->in_flight) replicator_timeout_begin(self);
     managed_cursor_flush(self->cursor->cursor, &self->taken.op, on_taken_stored);
     return false;
 }
@@ -201,7 +202,7 @@ static client_result entry_send(struct broker_replicator *self, const struct man
     if (entry->ordinal && !facts->is_marker) sending_note(self, entry->position.ledger);
     self->has_resumed |= !facts->is_marker;
     if (sent->is_new) self->offered = entry->ordinal;
-    if (!self->in_flight) replicator_patience_begin(self);
+    if (!self->in_flight) replicator_timeout_begin(self);
     self->in_flight++;
     self->in_flight_bytes += sent->stored.bytes + ENTRY_COST;
     self->busy_ns = rt_loop_now(self->loop);
@@ -277,21 +278,22 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         replicator_entry_ack(self, entry->ordinal);
         return true;
     }
-    enum broker_dispatch_decision sight = replication_entry_sight(self, entry, &facts, &schema);
-    if (sight == BROKER_DISPATCH_WAIT) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
-    if (sight == BROKER_DISPATCH_WAIT) return false;
-    if (sight == BROKER_DISPATCH_SKIP) {
+    enum broker_dispatch_decision decision =
+        replication_entry_decision(self, entry, &facts, &schema);
+    if (decision == BROKER_DISPATCH_WAIT) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
+    if (decision == BROKER_DISPATCH_WAIT) return false;
+    if (decision == BROKER_DISPATCH_SKIP) {
         replicator_entry_ack(self, entry->ordinal);
         return true;
     }
-    if (sight == BROKER_DISPATCH_DEFER) {
+    if (decision == BROKER_DISPATCH_DEFER) {
         undecided_report(self, entry);
         return false;
     }
     if (!replication_schemas_find(&self->schemas, schema, &remote)) {
         // It may be refused, and then this entry has to be the first of the backlog.
         if (self->in_flight || replication_schemas_are_busy(&self->schemas)) return false;
-        replicator_patience_begin(self);
+        replicator_timeout_begin(self);
         replication_schemas_copy(&self->schemas, self->producer, schema);
         return false;
     }

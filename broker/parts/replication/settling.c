@@ -8,7 +8,7 @@
 #include "runtime/json/json.h"
 
 enum {
-    PATIENCE_MS = 3000,
+    TIMEOUT_MS = 3000,
     SECOND_LOOK_MS = 300,  // in which a replicator without a backlog passes the end of the first
     // A third cluster may write a value before it has a tombstone of the second one. With a clock
     // that is this far behind, the value is the older one.
@@ -28,7 +28,7 @@ struct replication_settling {
     struct broker_topic *topic;
     replication_settled_fn *done;
     struct replication_settled settled;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     bool has_failed, is_cancelled;
     size_t count, open;
     struct question questions[];
@@ -64,7 +64,7 @@ static void question_end(struct question *question, bool is_settled) {
     struct broker_topic *topic = self->topic;
     self->has_failed |= !is_settled;
     if (--self->open) return;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     self->settled.arrived = broker_clock_last_copy(topic);
     self->done(topic, self->has_failed ? NULL : &self->settled);
     settling_free(self);
@@ -74,15 +74,15 @@ static void question_end(struct question *question, bool is_settled) {
 void replication_settling_cancel(struct replication_settling *self) {
     if (self->is_cancelled) return;
     self->has_failed = self->is_cancelled = true;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     for (struct question *at = self->questions; at < self->questions + self->count; at++) {
         if (at->is_asking) replication_web_request_cancel(&at->request);
         if (rt_timer_is_armed(&at->pause)) rt_timer_after(&at->pause, 0);
     }
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    replication_settling_cancel(rt_container_of(timer, struct replication_settling, patience));
+static void timeout_fire(struct rt_timer *timer) {
+    replication_settling_cancel(rt_container_of(timer, struct replication_settling, timeout));
 }
 
 // ASKING
@@ -178,8 +178,8 @@ struct replication_settling *replication_settling_start(struct broker_topic *top
                                       : 0};
     self->open = self->count;
     for (size_t i = 0; i < self->count; i++) rt_timer_after(&self->questions[i].pause, 0);
-    rt_timer_init(&self->patience, topic->loop, patience_fire, "broker.settling");
-    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&self->timeout, topic->loop, timeout_fire, "broker.settling");
+    rt_timer_after(&self->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     broker_topic_hold(topic);
     return self;
 }

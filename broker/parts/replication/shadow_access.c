@@ -90,7 +90,7 @@ static void on_space(struct meta_record_op *op, rt_err err) {
     if (!err) err = broker_auth_record(op->data, &space);
     if (err == RT_ENOTFOUND) err = RT_OK;
     const struct broker_asking asking = {
-        .roles = {self->role}, .tenant = self->tenant, .space = space, .wish = &request};
+        .roles = {self->role}, .tenant = self->tenant, .space = space, .access_request = &request};
     if (!err) err = broker_decide(&by, &asking).err;
     if (!err || err == RT_EACCESS) self->is_denied = err == RT_EACCESS;
     json_decref(space);

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-enum { PATIENCE_MS = 15000, ANSWER_SIZE_MAX = 1 << 20 };
+enum { TIMEOUT_MS = 15000, ANSWER_SIZE_MAX = 1 << 20 };
 
 static void on_ended(struct rt_task *task) {
     struct replication_web_request *self =
@@ -47,8 +47,8 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
                                                 .tls = &self->cluster->tls,
                                                 .first_host =
                                                     rt_random_u64(rt_loop_random(self->loop)),
-                                                .open_timeout_ms = self->patience_ms,
-                                                .timeout_ms = self->patience_ms,
+                                                .open_timeout_ms = self->wait_timeout_ms,
+                                                .timeout_ms = self->wait_timeout_ms,
                                                 .body_size_max = self->answer_size_max,
                                                 .follows_redirects = true};
     self->is_sent = true;
@@ -73,7 +73,7 @@ void replication_web_request(struct replication_web_request *request, struct rt_
     rt_buf_print(&url, "%s%c", path, 0);
     *request = (struct replication_web_request){
         .done = request->done,
-        .patience_ms = request->patience_ms ? request->patience_ms : PATIENCE_MS,
+        .wait_timeout_ms = request->wait_timeout_ms ? request->wait_timeout_ms : TIMEOUT_MS,
         .answer_size_max = request->answer_size_max ? request->answer_size_max : ANSWER_SIZE_MAX,
         .answer = request->answer,
         .loop = loop,

@@ -11,7 +11,7 @@
 struct replication_web_request {
     // Called once, in a later turn.
     void (*done)(struct replication_web_request *request);
-    uint64_t patience_ms;    // for the answer; 0: 15 s
+    uint64_t wait_timeout_ms;  // for the answer; 0: 15 s
     size_t answer_size_max;  // 0: 1 MiB
     int status;              // result; 0: no answer
     struct rt_buf answer;    // result: the body; freed by the caller

@@ -6,9 +6,9 @@
 #define GEMINGA_BROKER_PARTS_TRANSACTIONS_BUFFER_H
 
 #include "broker/parts/parts.h"
-#include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/inquiry.h"
 #include "broker/parts/transactions/snapshots.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/storage/log/readers/scan.h"
 

@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_PARTS_TRANSACTIONS_ENDED_TXNS_H
 #define GEMINGA_BROKER_PARTS_TRANSACTIONS_ENDED_TXNS_H
 
-#include "broker/parts/transactions/figures.h"
+#include "broker/parts/transactions/stats.h"
 
 struct broker_ended_txns {
     struct broker_txn_watermark *watermarks;  // uthash by coordinator

@@ -58,13 +58,13 @@ static struct broker_acking_txn *txn_get(struct broker_held_acks *self,
     return txn;
 }
 
-static struct broker_held_ack *ack_new(const struct broker_ack_wish *wish) {
-    size_t size = wish->word_count * sizeof(uint64_t);
+static struct broker_held_ack *ack_new(const struct broker_ack_request *request) {
+    size_t size = request->word_count * sizeof(uint64_t);
     struct broker_held_ack *ack = rt_alloc_zero(1, sizeof(*ack) + size);
-    ack->ordinal = wish->ordinal;
-    ack->word_count = wish->word_count;
-    ack->messages = wish->messages;
-    if (size) memcpy(ack->words, wish->words, size);
+    ack->ordinal = request->ordinal;
+    ack->word_count = request->word_count;
+    ack->messages = request->messages;
+    if (size) memcpy(ack->words, request->words, size);
     return ack;
 }
 
@@ -98,25 +98,26 @@ void broker_held_acks_fini(struct broker_held_acks *self) {
 // CONFLICTS
 
 static bool conflicts(const struct broker_held_acks *self, const struct broker_acks *acks,
-                      const struct broker_ack_wish *wish) {
-    const struct broker_held_entry *entry = entry_find(self, wish->ordinal);
-    const struct broker_batch_acks *batch = broker_acks_batch(acks, wish->ordinal);
-    if (!wish->ordinal || broker_acks_has(acks, wish->ordinal)) return true;
-    if (!wish->word_count) return entry != NULL;
-    if (batch &&
-        overlap(wish->words, wish->word_count, batch->words, batch->word_count, wish->messages))
+                      const struct broker_ack_request *request) {
+    const struct broker_held_entry *entry = entry_find(self, request->ordinal);
+    const struct broker_batch_acks *batch = broker_acks_batch(acks, request->ordinal);
+    if (!request->ordinal || broker_acks_has(acks, request->ordinal)) return true;
+    if (!request->word_count) return entry != NULL;
+    if (batch && overlap(request->words, request->word_count, batch->words, batch->word_count,
+                         request->messages))
         return true;
     for (const struct broker_held_ack *ack = entry ? entry->acks : NULL; ack; ack = ack->other) {
-        if (!ack->word_count || overlap(wish->words, wish->word_count, ack->words, ack->word_count,
-                                        wish->messages ? wish->messages : ack->messages))
+        if (!ack->word_count ||
+            overlap(request->words, request->word_count, ack->words, ack->word_count,
+                    request->messages ? request->messages : ack->messages))
             return true;
     }
     return false;
 }
 
 static void ack_hold(struct broker_held_acks *self, struct broker_acking_txn *txn,
-                     const struct broker_ack_wish *wish) {
-    struct broker_held_ack *ack = ack_new(wish);
+                     const struct broker_ack_request *request) {
+    struct broker_held_ack *ack = ack_new(request);
     struct broker_held_entry *entry = entry_find(self, ack->ordinal);
     if (!entry) {
         entry = RT_NEW(struct broker_held_entry);
@@ -140,37 +141,40 @@ static void undo(struct broker_held_acks *self, struct broker_acking_txn *txn, s
 }
 
 bool broker_held_acks_add(struct broker_held_acks *self, const struct broker_acks *acks,
-                          const struct broker_txn_id *id, const struct broker_ack_wish *wishes,
+                          const struct broker_txn_id *id, const struct broker_ack_request *requests,
                           size_t count) {
     struct broker_acking_txn *txn = txn_get(self, id);
     for (size_t i = 0; i < count; i++) {
-        if (conflicts(self, acks, &wishes[i])) {
+        if (conflicts(self, acks, &requests[i])) {
             undo(self, txn, i);
             return false;
         }
-        ack_hold(self, txn, &wishes[i]);
+        ack_hold(self, txn, &requests[i]);
     }
     return true;
 }
 
 // Whether the acknowledgement reaches farther than the one before.
-static bool is_farther(const struct broker_ack_wish *wish, const struct broker_held_ack *before) {
-    if (wish->ordinal != before->ordinal) return wish->ordinal > before->ordinal;
-    if (!wish->word_count || !before->word_count) return before->word_count > 0;
+static bool is_farther(const struct broker_ack_request *request,
+                       const struct broker_held_ack *before) {
+    if (request->ordinal != before->ordinal) return request->ordinal > before->ordinal;
+    if (!request->word_count || !before->word_count) return before->word_count > 0;
     for (size_t i = 0; i < before->word_count; i++) {
-        if (before->words[i] & ~word_of(wish->words, wish->word_count, i)) return true;
+        if (before->words[i] & ~word_of(request->words, request->word_count, i)) return true;
     }
     return false;
 }
 
 bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broker_acks *acks,
-                               const struct broker_txn_id *id, const struct broker_ack_wish *wish) {
+                               const struct broker_txn_id *id,
+                               const struct broker_ack_request *request) {
     struct broker_acking_txn *txn = broker_held_acks_find(self, id);
-    if (wish->ordinal <= acks->done || (self->cumulative && self->cumulative != txn)) return false;
-    if (txn && txn->upto && !is_farther(wish, txn->upto)) return false;
+    if (request->ordinal <= acks->done || (self->cumulative && self->cumulative != txn))
+        return false;
+    if (txn && txn->upto && !is_farther(request, txn->upto)) return false;
     txn = txn_get(self, id);
     rt_free(txn->upto);
-    txn->upto = ack_new(wish);
+    txn->upto = ack_new(request);
     self->cumulative = txn;
     return true;
 }

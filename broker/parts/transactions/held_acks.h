@@ -49,7 +49,7 @@ struct broker_acking_txn *broker_held_acks_find(const struct broker_held_acks *s
                                                 const struct broker_txn_id *id);
 
 // An acknowledgement of a request, with the ordinal of its entry. 0: the entry was trimmed.
-struct broker_ack_wish {
+struct broker_ack_request {
     uint64_t ordinal;
     const uint64_t *words;
     size_t word_count;
@@ -58,11 +58,12 @@ struct broker_ack_wish {
 // Holds the acknowledgements for the transaction. Returns false, and changes nothing, if one of
 // them conflicts with `acks`, which are committed, or with another transaction.
 bool broker_held_acks_add(struct broker_held_acks *self, const struct broker_acks *acks,
-                          const struct broker_txn_id *id, const struct broker_ack_wish *wishes,
+                          const struct broker_txn_id *id, const struct broker_ack_request *requests,
                           size_t count);
 // The same for everything up to an entry.
 bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broker_acks *acks,
-                               const struct broker_txn_id *id, const struct broker_ack_wish *wish);
+                               const struct broker_txn_id *id,
+                               const struct broker_ack_request *request);
 // Forgets the transaction.
 void broker_held_acks_drop(struct broker_held_acks *self, struct broker_acking_txn *txn);
 

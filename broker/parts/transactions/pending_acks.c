@@ -10,8 +10,8 @@
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/ended_txns.h"
 #include "broker/parts/transactions/ends.h"
-#include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/held_acks.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/topic/events.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
@@ -97,30 +97,32 @@ static void on_ack_stored(struct managed_record *stored, rt_err err) {
 
 // A position in a ledger that the topic does not have names nothing: the ledger was trimmed, or is
 // that of another topic.
-static struct broker_ack_wish wish_of(const struct pending_acks *self,
-                                      const struct broker_acked_entry *entry, bool is_cumulative) {
+static struct broker_ack_request request_of(const struct pending_acks *self,
+                                            const struct broker_acked_entry *entry,
+                                            bool is_cumulative) {
     uint64_t ordinal = is_cumulative ? broker_ordinal_upto(spans_of(self), entry->position)
                                      : broker_ordinal_of(spans_of(self), entry->position);
     if (!broker_ledger_list_find(spans_of(self), entry->position.ledger))
         ordinal = is_cumulative ? broker_ledger_list_first(spans_of(self)) : 0;
     if (is_cumulative && ordinal <= broker_ledger_list_first(spans_of(self)))
-        return (struct broker_ack_wish){.ordinal = ordinal};
-    return (struct broker_ack_wish){ordinal, entry->words, entry->word_count, entry->batch_size};
+        return (struct broker_ack_request){.ordinal = ordinal};
+    return (struct broker_ack_request){ordinal, entry->words, entry->word_count, entry->batch_size};
 }
 
 static bool hold(struct pending_acks *self, const struct broker_txn_id *id, bool is_cumulative,
                  const struct broker_acked_entry *entries, size_t count) {
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
-    struct broker_ack_wish *wishes = rt_alloc_zero(count + 1, sizeof(*wishes));
-    for (size_t i = 0; i < count; i++) wishes[i] = wish_of(self, &entries[i], is_cumulative);
-    bool is_held = is_cumulative ? broker_held_acks_add_upto(&self->held, acks, id, wishes)
-                                 : broker_held_acks_add(&self->held, acks, id, wishes, count);
+    struct broker_ack_request *requests = rt_alloc_zero(count + 1, sizeof(*requests));
+    for (size_t i = 0; i < count; i++) requests[i] = request_of(self, &entries[i], is_cumulative);
+    bool is_held = is_cumulative ? broker_held_acks_add_upto(&self->held, acks, id, requests)
+                                 : broker_held_acks_add(&self->held, acks, id, requests, count);
     for (size_t i = 0; i < count && is_held; i++) {
-        if (wishes[i].ordinal > self->trimming.highest) self->trimming.highest = wishes[i].ordinal;
+        if (requests[i].ordinal > self->trimming.highest)
+            self->trimming.highest = requests[i].ordinal;
     }
     self->has_acked_upto |= is_cumulative;
     self->subscription->txn_changes += is_held;
-    rt_free(wishes);
+    rt_free(requests);
     broker_txn_inquiry_arm(self->subscription->topic, &self->inquiry);
     return is_held;
 }
@@ -448,19 +450,19 @@ static struct pending_acks *acks_of(const struct broker_subscription *subscripti
     return acks_find(pending_of(subscription->topic), subscription);
 }
 
-void broker_txn_ack_figures(const struct broker_subscription *subscription,
-                            struct broker_ack_figures *figures) {
+void broker_txn_ack_stats(const struct broker_subscription *subscription,
+                          struct broker_ack_stats *stats) {
     const struct pending_acks *self = acks_of(subscription);
-    *figures = (struct broker_ack_figures){.state = "None"};
+    *stats = (struct broker_ack_stats){.state = "None"};
     if (!self || self->log.state == BROKER_ACK_LOG_NONE) return;
-    figures->state = self->log.state == BROKER_ACK_LOG_READY ? "Ready" : "Initializing";
-    figures->open = HASH_COUNT(self->held.txns);
-    figures->committed = self->committed;
-    figures->aborted = self->aborted;
-    figures->commit_ms = self->commit_ns / RT_NS_PER_MS;
-    figures->replay_began_ms = self->log.recovered_from_ms;
-    figures->replayed_ms = self->log.recovered_ms;
-    figures->watermarks = self->ended.watermarks;
+    stats->state = self->log.state == BROKER_ACK_LOG_READY ? "Ready" : "Initializing";
+    stats->open = HASH_COUNT(self->held.txns);
+    stats->committed = self->committed;
+    stats->aborted = self->aborted;
+    stats->commit_ms = self->commit_ns / RT_NS_PER_MS;
+    stats->replay_began_ms = self->log.recovered_from_ms;
+    stats->replayed_ms = self->log.recovered_ms;
+    stats->watermarks = self->ended.watermarks;
 }
 
 const struct managed_ledger *broker_txn_ack_ledger(const struct broker_subscription *subscription) {

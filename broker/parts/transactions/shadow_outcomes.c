@@ -112,7 +112,7 @@ static void foreign_end(struct outcomes *self) {
     }
 }
 
-static enum broker_dispatch_decision known_sight(const struct outcomes *self, uint64_t ordinal) {
+static enum broker_dispatch_decision known_decision(const struct outcomes *self, uint64_t ordinal) {
     if (broker_ordinal_set_has(&self->aborted, ordinal)) return BROKER_DISPATCH_SKIP;
     return broker_ordinal_set_has(&self->committed, ordinal) ? BROKER_DISPATCH_SEND
                                                              : BROKER_DISPATCH_WAIT;
@@ -125,7 +125,7 @@ static bool is_at_end(const struct outcomes *self) {
 static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
     struct outcomes *self = rt_container_of(scan, struct outcomes, scan);
     entry_take(self, entry);
-    if (known_sight(self, self->wanted) != BROKER_DISPATCH_WAIT) managed_scan_pause(scan);
+    if (known_decision(self, self->wanted) != BROKER_DISPATCH_WAIT) managed_scan_pause(scan);
 }
 
 // If a damaged entry is a marker, its transaction stays without an outcome, and readers wait.
@@ -171,14 +171,14 @@ static bool is_suspended(const struct outcomes *self, uint64_t ordinal) {
                source_ledger(self, SUSPENDED_KEY);
 }
 
-enum broker_dispatch_decision broker_txn_shadow_sight(struct broker_topic *topic,
-                                                      uint64_t ordinal) {
+enum broker_dispatch_decision broker_txn_shadow_decision(struct broker_topic *topic,
+                                                         uint64_t ordinal) {
     struct broker_part *part = broker_part_of(topic, &broker_part_shadow_outcomes);
     struct outcomes *self = part ? outcomes_of(part) : RT_NEW(struct outcomes);
     if (!part) broker_part_add(topic, &self->part, &broker_part_shadow_outcomes);
-    const enum broker_dispatch_decision sight = known_sight(self, ordinal);
-    if (sight != BROKER_DISPATCH_WAIT || self->is_reading || topic->state != BROKER_TOPIC_READY)
-        return sight;
+    const enum broker_dispatch_decision decision = known_decision(self, ordinal);
+    if (decision != BROKER_DISPATCH_WAIT || self->is_reading || topic->state != BROKER_TOPIC_READY)
+        return decision;
     if (ordinal > self->scan.next || is_rescan_due(self, ordinal)) scan_reset(self, ordinal);
     if (ordinal < self->first) {
         const int64_t entry = broker_position_of(managed_ledger_spans(topic->log), ordinal).entry;
@@ -193,10 +193,10 @@ enum broker_dispatch_decision broker_txn_shadow_sight(struct broker_topic *topic
     }
     recorded_take(self);
     foreign_end(self);
-    if (known_sight(self, ordinal) == BROKER_DISPATCH_WAIT && is_suspended(self, ordinal))
+    if (known_decision(self, ordinal) == BROKER_DISPATCH_WAIT && is_suspended(self, ordinal))
         return BROKER_DISPATCH_DEFER;
     broker_topic_retry(topic);  // a new entry wakes the topic, but a change of the record does not
-    return known_sight(self, ordinal);
+    return known_decision(self, ordinal);
 }
 
 static bool outcomes_explain(const struct broker_part *part,

@@ -11,7 +11,8 @@
 // that its open transactions will not end, so that its shadows pass them as its own readers do.
 void broker_txn_shadows_release(struct broker_topic *source);
 
-// broker_txn_sight for the message of a transaction at this ordinal of a shadow topic.
-enum broker_dispatch_decision broker_txn_shadow_sight(struct broker_topic *topic, uint64_t ordinal);
+// broker_txn_decision for the message of a transaction at this ordinal of a shadow topic.
+enum broker_dispatch_decision broker_txn_shadow_decision(struct broker_topic *topic,
+                                                         uint64_t ordinal);
 
 #endif

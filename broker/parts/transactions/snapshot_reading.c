@@ -6,7 +6,7 @@
 #include "broker/parts/transactions/snapshots.h"
 #include "runtime/log.h"
 
-enum { PATIENCE_S = 40 };  // longer than clients need to report an error
+enum { TIMEOUT_S = 40 };  // longer than clients need to report an error
 
 static struct broker_snapshot_get *get_of(struct rt_list *node) {
     return rt_container_of(node, struct broker_snapshot_get, link);
@@ -57,7 +57,7 @@ static void reader_end(struct broker_snapshot_space *space, bool has_failed) {
 
 void broker_snapshot_space_check(struct broker_snapshot_space *space) {
     uint64_t still_ns = rt_loop_now(space->owner->loop) - space->moved_ns;
-    bool is_late = still_ns >= PATIENCE_S * RT_NS_PER_S;
+    bool is_late = still_ns >= TIMEOUT_S * RT_NS_PER_S;
     if (!space->reader || (!space->owner->is_closing && !is_late)) return;
     if (is_late)
         rt_log_warn("broker", "reading snapshots of transactions takes too long topic=%s",

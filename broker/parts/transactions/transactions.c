@@ -203,7 +203,7 @@ static void on_append_done(struct broker_part *part, struct broker_publish *publ
 void broker_txn_end_on_topic(struct broker_topic *topic, struct broker_txn_end *end) {
     struct broker_txn_buffer *self = buffer_find(topic);
     if (topic->state != BROKER_TOPIC_READY) return broker_txn_end_answer(topic, end, RT_EAGAIN);
-    // No owner of a companion topic takes transactions. A broker without them refuses the request.
+    // No owner of a staging topic takes transactions. A broker without them refuses the request.
     if (!self && !topic->settings.transacts) return broker_txn_end_answer(topic, end, RT_OK);
     if (!self) self = buffer_add(topic);  // an Apache broker may have left it open
     broker_txn_buffer_end(self, end);
@@ -222,9 +222,9 @@ static bool txns_wait(const struct broker_part *part,
     return (self->next || self->needs_aborts) && (!self->known_from || is_behind);
 }
 
-enum broker_dispatch_decision broker_txn_sight(struct broker_topic *topic,
-                                               const struct managed_entry *entry,
-                                               const struct broker_entry_facts *facts) {
+enum broker_dispatch_decision broker_txn_decision(struct broker_topic *topic,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     bool transacts = topic->settings.transacts;
     struct broker_txn_buffer *self = transacts || facts->has_txn ? buffer_find(topic) : NULL;
@@ -233,7 +233,7 @@ enum broker_dispatch_decision broker_txn_sight(struct broker_topic *topic,
     if (!facts->has_txn) return BROKER_DISPATCH_SEND;
     if (managed_ledger_is_shadow(topic->log))
         return facts->is_marker ? BROKER_DISPATCH_SEND
-                                : broker_txn_shadow_sight(topic, entry->ordinal);
+                                : broker_txn_shadow_decision(topic, entry->ordinal);
     if (self && broker_txn_gap_has(self, entry->ordinal)) {
         if (self->next || broker_stats_now_ms(topic->topics) - self->replayed_ms < GAP_PAUSE_MS) {
             broker_topic_retry(topic);
@@ -267,7 +267,7 @@ static enum broker_dispatch_decision txns_see(struct broker_subscription *subscr
                                               const struct managed_entry *entry,
                                               const struct broker_entry_facts *facts) {
     if (broker_subscription_reads_uncommitted(subscription)) return BROKER_DISPATCH_SEND;
-    return broker_txn_sight(subscription->topic, entry, facts);
+    return broker_txn_decision(subscription->topic, entry, facts);
 }
 
 // Whether the subscription has stopped at a message of a transaction with an unknown outcome.
@@ -355,26 +355,25 @@ static void destroy(struct broker_part *part) {
 
 // STATISTICS
 
-void broker_txn_topic_figures(const struct broker_topic *topic,
-                              struct broker_txn_figures *figures) {
+void broker_txn_topic_stats(const struct broker_topic *topic, struct broker_txn_stats *stats) {
     const struct broker_txn_buffer *self = buffer_find(topic);
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    *figures = (struct broker_txn_figures){
+    *stats = (struct broker_txn_stats){
         .state = "NoSnapshot",
         .last_readable = broker_position_of(spans, broker_topic_last_readable(topic))};
     if (!self) return;
-    if (self->is_prepared) figures->state = "Ready";
-    if (self->next) figures->state = "Initializing";
-    figures->committed = self->committed;
-    figures->aborted = self->aborted;
-    figures->snapshot_ms = self->snapshot_ms;
-    figures->replay_began_ms = self->replay_began_ms;
-    figures->replayed_ms = self->replayed_ms;
-    figures->watermarks = self->watermarks;
-    rt_list_each (node, &self->open) figures->open++;
-    if (!figures->open) return;
-    figures->oldest = oldest_of(self)->id;
-    figures->oldest_ms = age_ms(self, oldest_of(self));
+    if (self->is_prepared) stats->state = "Ready";
+    if (self->next) stats->state = "Initializing";
+    stats->committed = self->committed;
+    stats->aborted = self->aborted;
+    stats->snapshot_ms = self->snapshot_ms;
+    stats->replay_began_ms = self->replay_began_ms;
+    stats->replayed_ms = self->replayed_ms;
+    stats->watermarks = self->watermarks;
+    rt_list_each (node, &self->open) stats->open++;
+    if (!stats->open) return;
+    stats->oldest = oldest_of(self)->id;
+    stats->oldest_ms = age_ms(self, oldest_of(self));
 }
 
 bool broker_txn_is_used(const struct broker_topic *topic) {

@@ -48,8 +48,8 @@ void broker_txn_snapshots_start(struct broker_topics *topics, const struct broke
 
 // Whether readers get an entry: BROKER_DISPATCH_SKIP if its transaction was aborted,
 // BROKER_DISPATCH_WAIT if this is not known yet or a transaction is open.
-enum broker_dispatch_decision broker_txn_sight(struct broker_topic *topic,
-                                               const struct managed_entry *entry,
-                                               const struct broker_entry_facts *facts);
+enum broker_dispatch_decision broker_txn_decision(struct broker_topic *topic,
+                                                  const struct managed_entry *entry,
+                                                  const struct broker_entry_facts *facts);
 
 #endif

@@ -15,7 +15,7 @@ enum {
 // Equal samples, from behind the run before it up to `last_step`.
 struct run {
     uint32_t last_step;
-    float values[TREND_FIGURES];
+    float values[TREND_STATS];
 };
 
 struct trend_series {
@@ -29,7 +29,7 @@ struct trend_series {
 };
 
 bool trend_sample_is_zero(const struct trend_sample *sample) {
-    for (int i = 0; i < TREND_FIGURES; i++) {
+    for (int i = 0; i < TREND_STATS; i++) {
         if (sample->values[i] > 0) return false;
     }
     return true;
@@ -42,7 +42,7 @@ static double rate_of(const struct trend_sample *sample) {
 // ONE SERIES
 
 static bool runs_are_equal(const struct run *a, const struct run *b) {
-    for (int i = 0; i < TREND_FIGURES; i++) {
+    for (int i = 0; i < TREND_STATS; i++) {
         if (a->values[i] != b->values[i]) return false;
     }
     return true;
@@ -50,7 +50,7 @@ static bool runs_are_equal(const struct run *a, const struct run *b) {
 
 static void series_append_sum(struct trend_series *series, uint32_t step) {
     struct run run = {.last_step = step};
-    for (int i = 0; i < TREND_FIGURES; i++) run.values[i] = (float)series->sum.values[i];
+    for (int i = 0; i < TREND_STATS; i++) run.values[i] = (float)series->sum.values[i];
     if (series->count && runs_are_equal(&series->runs[series->count - 1], &run)) series->count--;
     if (series->count == series->capacity) {
         series->capacity += RUNS_GROWTH;
@@ -98,7 +98,7 @@ void trend_table_add(struct trend_table *table, struct rt_bytes name,
                      const struct trend_sample *sample) {
     struct trend_series *series = series_find(table, name);
     if (!series) series = series_admit(table, name, rate_of(sample));
-    for (int i = 0; series && i < TREND_FIGURES; i++) series->sum.values[i] += sample->values[i];
+    for (int i = 0; series && i < TREND_STATS; i++) series->sum.values[i] += sample->values[i];
 }
 
 void trend_table_end_round(struct trend_table *table, uint32_t step) {
@@ -131,7 +131,7 @@ bool trend_table_read(const struct trend_table *table, struct rt_bytes name, uin
     size_t first = step - count + 1, at = 0;
     for (size_t i = 0; series && i < count; i++) {
         while (at + 1 < series->count && series->runs[at].last_step < first + i) at++;
-        for (int j = 0; j < TREND_FIGURES; j++)
+        for (int j = 0; j < TREND_STATS; j++)
             sums[i].values[j] += (double)series->runs[at].values[j];
     }
     return (series ? series->refused_step : table->refused_step) < first;

@@ -9,17 +9,17 @@
 
 enum { TREND_STEP_S = 10, TREND_STEPS = 360 };
 
-enum trend_figure {
+enum trend_stat {
     TREND_MESSAGES_IN,  // this and the next three are per second
     TREND_MESSAGES_OUT,
     TREND_BYTES_IN,
     TREND_BYTES_OUT,
     TREND_BACKLOG,
-    TREND_FIGURES
+    TREND_STATS
 };
 
 struct trend_sample {
-    double values[TREND_FIGURES];
+    double values[TREND_STATS];
 };
 
 // Zeroed at first, but for `capacity`.

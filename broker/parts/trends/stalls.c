@@ -92,8 +92,7 @@ enum broker_block broker_stall_reason(const struct broker_subscription *subscrip
     if (!subscription->cursor || !broker_subscription_backlog(subscription)) return BROKER_GOES_ON;
     if (broker_audience_of(subscription) == BROKER_AUDIENCE_BROKER) return BROKER_GOES_ON;
     enum broker_block block = obstacle_of(subscription);
-    uint64_t patience_s = subscription->is_mirror ? BROKER_COMMIT_STALL_S : BROKER_STALL_S;
-    if (!needs_help(block) && broker_stall_seconds(subscription) < patience_s)
-        return BROKER_GOES_ON;
+    uint64_t timeout_s = subscription->is_mirror ? BROKER_COMMIT_STALL_S : BROKER_STALL_S;
+    if (!needs_help(block) && broker_stall_seconds(subscription) < timeout_s) return BROKER_GOES_ON;
     return is_unread_queue(subscription, block) ? BROKER_BLOCK_NO_CONSUMERS : block;
 }

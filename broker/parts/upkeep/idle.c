@@ -41,10 +41,10 @@ static bool is_being_replicated(const struct broker_topic *topic) {
     return false;
 }
 
-// Whether only a topic without messages and settings is deleted. The broker's companions of other
-// topics have no settings of a user.
+// Whether only a topic without messages and settings is deleted. The broker's staging topics of
+// other topics have no settings of a user.
 static bool needs_to_be_bare(const struct broker_topic *topic) {
-    return !topic->settings.deletes_any_idle && !broker_name_is_companion(&topic->name);
+    return !topic->settings.deletes_any_idle && !broker_name_is_staging(&topic->name);
 }
 
 static bool has_user_properties(const struct broker_topic *topic) {

@@ -51,7 +51,7 @@ struct schema_check *schema_check_new(struct broker_service *service,
 struct schema_check *schema_check_new_missing(struct broker_service *service,
                                               const struct broker_topic *topic) {
     bool demands = broker_schema_rule_of(&topic->settings, &topic->name).demands;
-    if (broker_name_is_companion(&topic->name)) return NULL;  // verdicts have no schema
+    if (broker_name_is_staging(&topic->name)) return NULL;  // verdicts have no schema
     return demands ? check_new(service, SCHEMA_MISSING) : NULL;
 }
 

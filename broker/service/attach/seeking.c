@@ -270,11 +270,11 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
     if (err || broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
         return request_fail(&self->request, BROKER_REASON_STORAGE,
                             "Failed to read the last message");
-    enum broker_dispatch_decision sight =
-        facts.is_marker ? BROKER_DISPATCH_SKIP : broker_txn_sight(topic, entry, &facts);
-    if (sight == BROKER_DISPATCH_WAIT)
+    enum broker_dispatch_decision decision =
+        facts.is_marker ? BROKER_DISPATCH_SKIP : broker_txn_decision(topic, entry, &facts);
+    if (decision == BROKER_DISPATCH_WAIT)
         return rt_timer_after(&self->retry, LAST_WAIT_MS * RT_NS_PER_MS);
-    if (sight == BROKER_DISPATCH_SKIP) return last_read(self, read->ordinal - 1);
+    if (decision == BROKER_DISPATCH_SKIP) return last_read(self, read->ordinal - 1);
     struct broker_subscription *subscription = request_find_subscription(&self->request);
     const uint32_t deleted =
         subscription ? broker_offsets_count_deleted(topic, subscription, entry, &facts) : 0;

@@ -196,7 +196,7 @@ static void check_schema(struct attachment *attachment) {
 
 // THE REQUEST
 
-// Any other consumer of a companion would get messages that are not committed, or nothing.
+// Any other consumer of a staging topic would get messages that are not committed, or nothing.
 static const struct broker_refusal *check_checker(const struct service_consumer_options *options) {
     static const struct broker_refusal other = {
         BROKER_REASON_NOT_ALLOWED,
@@ -293,7 +293,7 @@ static struct broker_refusal check_request(struct attachment *attachment,
         attachment_parse_topic(attachment->service, common->topic, &setup->full, &setup->name);
     if (refusal.why) return refusal;
     const struct broker_refusal *unfit = check_subscription(attachment, options);
-    if (!unfit && broker_name_is_companion(&setup->name)) unfit = check_checker(options);
+    if (!unfit && broker_name_is_staging(&setup->name)) unfit = check_checker(options);
     if (unfit) return *unfit;
     if (broker_name_holds_delays(&setup->name))
         return (struct broker_refusal){BROKER_REASON_NOT_ALLOWED,

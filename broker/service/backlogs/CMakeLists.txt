@@ -1,7 +1,7 @@
 # The messages of a queue in a topic.
 gem_library(gem_broker_backlogs
     SOURCES
-        appending.c backlog.c census.c chains.c checkpoint.c horizon.c identities.c intake.c
+        appending.c backlog.c counter.c chains.c checkpoint.c horizon.c identities.c intake.c
         marks.c operations.c other_regions.c placing.c probe.c
         publishers.c removal.c replay.c rereading.c settling.c spill.c state.c stream.c taken.c
         unpacking.c urgent.c weighing.c weights.c

@@ -13,7 +13,7 @@
 #include "broker/topic/entry_properties.h"
 #include "runtime/accounts/quota.h"
 
-enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17, STORE_PATIENCE_MS = 5000 };
+enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17, STORE_TIMEOUT_MS = 5000 };
 
 struct append {
     struct append_head {
@@ -65,7 +65,8 @@ static void on_published(struct broker_publish *publish, rt_err err) {
     if (head->is_urgent && !err && self->topic && head->deliver_at_ms <= 0)
         backlog_urgent_add(self, publish->add.ordinal);
     if (!err && self->subscription)
-        backlog_census_add_own(self, publish->add.ordinal, head->payload_size, head->deliver_at_ms);
+        backlog_counter_add_own(self, publish->add.ordinal, head->payload_size,
+                                head->deliver_at_ms);
     results_report(self);
 }
 
@@ -194,18 +195,17 @@ static void on_offloaded_read(void *context, const struct managed_read *read, rt
 static bool offloaded_advance(struct broker_backlog *self) {
     struct backlog_offloaded *offloaded = &self->appends.offloaded;
     if (offloaded->recalled >= offloaded->last) return true;
-    if (!offloaded->has_begun)
-        rt_timer_after(&offloaded->patience, STORE_PATIENCE_MS * RT_NS_PER_MS);
+    if (!offloaded->has_begun) rt_timer_after(&offloaded->timeout, STORE_TIMEOUT_MS * RT_NS_PER_MS);
     offloaded->has_begun = true;
-    if (!rt_timer_is_armed(&offloaded->patience)) return true;
+    if (!rt_timer_is_armed(&offloaded->timeout)) return true;
     if (offloaded->is_reading) return false;
     offloaded->is_reading = true;
     backlog_read(self, offloaded->recalled + 1, offloaded->last, on_offloaded_read, self);
     return false;
 }
 
-static void on_patience_over(struct rt_timer *timer) {
-    backlog_wake(rt_container_of(timer, struct broker_backlog, appends.offloaded.patience));
+static void on_timeout(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, appends.offloaded.timeout));
 }
 
 static enum backlog_verdict repeat_judge(const struct backlog_appends *appends,
@@ -372,14 +372,14 @@ void backlog_appends_init(struct broker_backlog *self) {
     rt_list_init(&appends->submitted);
     rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");
     rt_timer_init(&appends->aging, self->loop, on_aging, "backlog.identities");
-    rt_timer_init(&appends->offloaded.patience, self->loop, on_patience_over, "backlog.recall");
+    rt_timer_init(&appends->offloaded.timeout, self->loop, on_timeout, "backlog.recall");
 }
 
 void backlog_appends_end(struct broker_backlog *self) {
     broker_topic_produced(&self->appends.producer);
     rt_timer_cancel(&self->appends.pause);
     rt_timer_cancel(&self->appends.aging);
-    rt_timer_cancel(&self->appends.offloaded.patience);
+    rt_timer_cancel(&self->appends.offloaded.timeout);
     backlog_identities_clear(&self->appends.offloaded.identities);
     backlog_identities_clear(&self->appends.former_identities);
     backlog_identities_clear(&self->appends.present_identities);

@@ -4,7 +4,7 @@
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/sampled.h"
 
-enum { CENSUS_PATIENCE_MS = 1000 };
+enum { COUNTER_TIMEOUT_MS = 1000 };
 
 static struct broker_backlog *backlog_of(const struct broker_consumer *consumer) {
     return rt_container_of(consumer, struct broker_backlog, consumer);
@@ -22,12 +22,12 @@ static void subscription_leave(struct broker_backlog *self) {
     backlog_intake_end(self);
     backlog_rereading_end(self);
     backlog_taken_fini(&self->taken);
-    backlog_chains_clear(&self->census.chains);
-    backlog_weights_clear(&self->census.weights);
-    rt_timer_cancel(&self->census.pause);
-    rt_timer_cancel(&self->census.progress);
+    backlog_chains_clear(&self->counter.chains);
+    backlog_weights_clear(&self->counter.weights);
+    rt_timer_cancel(&self->counter.pause);
+    rt_timer_cancel(&self->counter.progress);
     rt_timer_cancel(&self->horizon.review);
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
 }
 
 static void topic_leave(struct broker_backlog *self) {
@@ -61,10 +61,10 @@ void broker_backlog_close(struct broker_backlog *backlog) {
 // ADVANCING
 
 static void opening_advance(struct broker_backlog *self) {
-    bool is_counted = self->census.counted >= broker_topic_last_readable(self->topic) ||
-                      backlog_census_rests(self);
-    if (!self->may_open || (!is_counted && rt_timer_is_armed(&self->patience))) return;
-    rt_timer_cancel(&self->patience);
+    bool is_counted = self->counter.counted >= broker_topic_last_readable(self->topic) ||
+                      backlog_counter_rests(self);
+    if (!self->may_open || (!is_counted && rt_timer_is_armed(&self->timeout))) return;
+    rt_timer_cancel(&self->timeout);
     self->is_open = true;
     self->appends.former_last = broker_ledger_list_last(backlog_spans(self));
     self->events->opened(self->context, self->checkpoint.note, self->checkpoint.was_exact);
@@ -81,7 +81,7 @@ static void advance_run(struct rt_flush *flush) {
     }
     if (!self->topic) return;
     if (backlog_is_stream(self)) return backlog_stream_advance(self);
-    backlog_census_advance(self);
+    backlog_counter_advance(self);
     backlog_checkpoint_advance(self);
     if (!self->is_open) return opening_advance(self);
     backlog_horizon_advance(self);
@@ -121,8 +121,8 @@ static void on_topic_changed(struct broker_watcher *watcher) {
 
 // OPENING
 
-static void on_patience_over(struct rt_timer *timer) {
-    backlog_wake(rt_container_of(timer, struct broker_backlog, patience));
+static void on_timeout(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, timeout));
 }
 
 static void on_opening_flushed(struct broker_backlog_op *op, rt_err err) {
@@ -142,7 +142,7 @@ static void subscription_join(struct broker_backlog *self, struct broker_subscri
     if (err) return backlog_fail(self, err);
     self->subscription = subscription;
     topic_join(self, subscription->topic);
-    rt_timer_after(&self->patience, CENSUS_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->timeout, COUNTER_TIMEOUT_MS * RT_NS_PER_MS);
     self->may_open = !backlog_checkpoint_load(self, is_new);
     if (!self->may_open) broker_backlog_flush(self, &self->opening_flush);
 }
@@ -187,14 +187,14 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                                  .takes_any_schema = true,
                                                  .reads_any_form = true},
                                     .watcher.changed = on_topic_changed,
-                                    .census.needs_bytes = options->needs_bytes,
-                                    .census.needs_count = options->needs_count,
+                                    .counter.needs_bytes = options->needs_bytes,
+                                    .counter.needs_count = options->needs_count,
                                     .horizon.is_kept = options->keeps_horizon,
                                     .opening_flush.done = on_opening_flushed};
     broker_service_ref(service);
     rt_flush_init(&self->advance, advance_run, "backlog.advance");
-    rt_timer_init(&self->patience, self->loop, on_patience_over, "backlog.patience");
-    backlog_census_init(self);
+    rt_timer_init(&self->timeout, self->loop, on_timeout, "backlog.patience");
+    backlog_counter_init(self);
     backlog_checkpoint_init(self);
     backlog_horizon_init(self);
     backlog_intake_init(self);

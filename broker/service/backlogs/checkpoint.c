@@ -147,7 +147,7 @@ static void failures_decode(struct broker_backlog *self, const struct proto_ml_n
 // changes it.
 static int64_t open_entries(const struct broker_backlog *self) {
     const struct broker_acks *acks = backlog_acks(self);
-    return (int64_t)self->census.counted - (int64_t)(acks->done + acks->behind);
+    return (int64_t)self->counter.counted - (int64_t)(acks->done + acks->behind);
 }
 
 static void position_encode(const struct broker_backlog *self, uint64_t ordinal, int64_t *pair) {
@@ -158,29 +158,29 @@ static void position_encode(const struct broker_backlog *self, uint64_t ordinal,
 }
 
 static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS]) {
-    const struct backlog_census *census = &self->census;
-    if (census->has_exact_bytes && !self->taken.count && !self->subscription->unacked)
+    const struct backlog_counter *counter = &self->counter;
+    if (counter->has_exact_bytes && !self->taken.count && !self->subscription->unacked)
         values[FLAGS] |= EXACT_BYTES;
-    if (census->is_irregular) values[FLAGS] |= IRREGULAR;
-    if (census->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
+    if (counter->is_irregular) values[FLAGS] |= IRREGULAR;
+    if (counter->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
     // With this flag each release counts again, and OPEN_ENTRIES still shows a seek.
-    if (backlog_census_is_provisional(census)) values[FLAGS] |= DELAYS;
+    if (backlog_counter_is_provisional(counter)) values[FLAGS] |= DELAYS;
     if (self->urgent.ordinals.count) values[FLAGS] |= URGENT;
     if (self->appends.recalls_early || rt_timer_is_armed(&self->appends.aging))
         values[FLAGS] |= IDENTITIES;
     values[NOTE] = self->checkpoint.note;
-    position_encode(self, census->counted, &values[COUNTED_LEDGER]);
-    position_encode(self, census->sifted, &values[SIFTED_LEDGER]);
+    position_encode(self, counter->counted, &values[COUNTED_LEDGER]);
+    position_encode(self, counter->sifted, &values[SIFTED_LEDGER]);
     bool has_horizon = !(values[FLAGS] & CLOSED) && self->horizon.wanted != BACKLOG_NO_HORIZON;
     if (has_horizon) values[FLAGS] |= HORIZON;
     position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
                     &values[DELIVERED_LEDGER]);
     values[REWINDS] = self->checkpoint.rewinds;
     values[OPEN_ENTRIES] = open_entries(self);
-    values[VAGUENESS] = census->may_be_high ? -1 : 0;
-    values[SURPLUS] = census->surplus;
-    values[BYTES] = (int64_t)census->bytes;
-    values[MEAN_SIZE] = (int64_t)census->mean_size;
+    values[VAGUENESS] = counter->may_be_high ? -1 : 0;
+    values[SURPLUS] = counter->surplus;
+    values[BYTES] = (int64_t)counter->bytes;
+    values[MEAN_SIZE] = (int64_t)counter->mean_size;
 }
 
 static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
@@ -199,7 +199,7 @@ static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
     size_t count = failures_encode(self, &arena, numbers);
     if (mark_count) backlog_marks_encode(self, &arena, numbers + count);
     count += mark_count;
-    backlog_census_check(self);
+    backlog_counter_check(self);
     values_fill(self, values);
     for (size_t i = 0; i < FIELDS; i++)
         numbers[count++] = (struct proto_ml_number){rt_bytes_of(names[i]), values[i]};
@@ -209,8 +209,8 @@ static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
                 (struct proto_ml_number){rt_arena_copy(&arena, former[i].name), former[i].value};
     }
     managed_cursor_set_position_properties(cursor, numbers, count);
-    self->checkpoint.counted = self->census.counted;
-    self->checkpoint.sifted = self->census.sifted;
+    self->checkpoint.counted = self->counter.counted;
+    self->checkpoint.sifted = self->counter.sifted;
     rt_timer_cancel(&self->checkpoint.delay);
     rt_arena_fini(&arena);
 }
@@ -239,8 +239,8 @@ void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note) {
 }
 
 void backlog_checkpoint_advance(struct broker_backlog *self) {
-    if (self->census.counted > self->checkpoint.counted + UNSAVED_ENTRIES_MAX ||
-        self->census.sifted > self->checkpoint.sifted + UNSAVED_ENTRIES_MAX)
+    if (self->counter.counted > self->checkpoint.counted + UNSAVED_ENTRIES_MAX ||
+        self->counter.sifted > self->checkpoint.sifted + UNSAVED_ENTRIES_MAX)
         save_soon(self);
 }
 
@@ -281,7 +281,7 @@ static void numbers_decode(struct broker_backlog *self, int64_t values[FIELDS]) 
 
 bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     struct backlog_checkpoint *checkpoint = &self->checkpoint;
-    struct backlog_census *census = &self->census;
+    struct backlog_counter *counter = &self->counter;
     int64_t values[FIELDS] = {[COUNTED_LEDGER] = -1,
                               [COUNTED_ENTRY] = -1,
                               [SIFTED_LEDGER] = -1,
@@ -289,18 +289,18 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
                               [VAGUENESS] = -1};
     numbers_decode(self, values);
     bool was_closed = values[FLAGS] & CLOSED;
-    census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
-    census->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
+    counter->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
+    counter->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
     // 0.3 stores no such number, and counts entries that dispatch skips. And others may have
     // acknowledged part of a batch meanwhile, which leaves the open entries as they were.
-    census->may_be_high = !is_new && (values[VAGUENESS] < 0 || backlog_acks(self)->batches);
-    census->surplus = values[SURPLUS];
-    census->bytes = (uint64_t)values[BYTES];
-    census->mean_size = (uint64_t)values[MEAN_SIZE];
-    census->has_exact_bytes = values[FLAGS] & EXACT_BYTES;
-    census->is_irregular = values[FLAGS] & IRREGULAR;
-    census->has_delays = values[FLAGS] & DELAYS;
-    census->seeks_urgent = values[FLAGS] & URGENT;
+    counter->may_be_high = !is_new && (values[VAGUENESS] < 0 || backlog_acks(self)->batches);
+    counter->surplus = values[SURPLUS];
+    counter->bytes = (uint64_t)values[BYTES];
+    counter->mean_size = (uint64_t)values[MEAN_SIZE];
+    counter->has_exact_bytes = values[FLAGS] & EXACT_BYTES;
+    counter->is_irregular = values[FLAGS] & IRREGULAR;
+    counter->has_delays = values[FLAGS] & DELAYS;
+    counter->seeks_urgent = values[FLAGS] & URGENT;
     // A broker of 0.3 does not set the flag.
     bool was_rewound =
         values[FLAGS] & BROKER_QUEUE_WAS_REWOUND || open_entries(self) > values[OPEN_ENTRIES];
@@ -315,11 +315,11 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
                                     ? position_decode(self, &values[DELIVERED_LEDGER])
                                     : broker_ledger_list_last(backlog_spans(self));
     self->horizon.furthest = checkpoint->delivered;
-    backlog_census_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
+    backlog_counter_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
-    if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_census_restart(self);
-    if (was_rewound || (values[FLAGS] & DELAYS)) census->indexed = 0;
-    if (was_rewound) census->sifted = checkpoint->sifted = 0;
+    if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_counter_restart(self);
+    if (was_rewound || (values[FLAGS] & DELAYS)) counter->indexed = 0;
+    if (was_rewound) counter->sifted = checkpoint->sifted = 0;
     if (has_position) checkpoint_save(self, false);
     return has_position;
 }

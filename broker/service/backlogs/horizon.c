@@ -1,6 +1,6 @@
 // The horizon is a stored position behind which no message has been taken. After a crash, the
 // messages behind it are known to be undelivered. It is raised in large steps before messages are
-// taken, given up while the taker keeps up with the log, and drawn back while messages wait.
+// taken, given up while the consumer keeps up with the log, and drawn back while messages wait.
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 

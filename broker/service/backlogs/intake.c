@@ -139,7 +139,7 @@ static size_t bytes_at_hand(const struct broker_subscription *subscription) {
 
 // An empty intake does not count the entries at hand, or a very large one would never fit.
 static bool lacks_memory(const struct broker_backlog *self) {
-    if (self->intake.bytes + self->census.mean_size <= SMALL_BYTES || !self->topic) return false;
+    if (self->intake.bytes + self->counter.mean_size <= SMALL_BYTES || !self->topic) return false;
     const struct rt_budget *budget = backlog_budget(self);
     if (!rt_budget_is_tight(budget)) return false;
     return self->intake.count ||
@@ -225,8 +225,8 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
                                  .was_delivered = may_be_repeated(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
     // A batch that has waited was counted as one message.
-    if (entry->was_delayed && entry->id.batch_size && self->census.may_be_low)
-        self->census.is_stale = true;
+    if (entry->was_delayed && entry->id.batch_size && self->counter.may_be_low)
+        self->counter.is_stale = true;
     entry_insert(self, entry);
     self->intake.was_used = true;
     self->intake.is_awaited = false;
@@ -287,7 +287,7 @@ static void permits_raise(struct broker_backlog *self, size_t wanted) {
 static void window_fill(struct broker_backlog *self) {
     const struct backlog_intake *intake = &self->intake;
     bool has_few = (int64_t)intake->count + self->consumer.permits <= (int64_t)intake->window / 2;
-    bool is_stalled = !self->consumer.taker_place;  // it has been full
+    bool is_stalled = !self->consumer.ready_place;  // it has been full
     if (intake->count >= intake->window || intake->bytes > BYTES_MAX / 2 ||
         !(has_few || is_stalled))
         return;
@@ -353,7 +353,7 @@ void broker_backlog_take(struct broker_backlog *backlog) {
     size_t size = entry->is_plain ? entry->parts.payload.size : intake->head.decoded->payload.size;
     (void)backlog_taken_add(&backlog->taken, key_at(backlog, entry));
     broker_stats_fetched(backlog->topic, &(struct broker_stored){size, 1, false});
-    if (!entry->was_delayed) backlog_census_take(&backlog->census, entry->ordinal, size);
+    if (!entry->was_delayed) backlog_counter_take(&backlog->counter, entry->ordinal, size);
     if (intake->window < WINDOW_MAX) intake->window++;
     intake->was_used = true;
     if (!entry->id.batch_size || !ready_message_find(backlog, entry)) first_entry_drop(backlog);

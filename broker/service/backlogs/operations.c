@@ -155,7 +155,7 @@ static void purge_run(struct rt_task *task) {
         self->next++;
     }
     backlog->purges--;
-    if (backlog->topic) backlog_census_restart(backlog);
+    if (backlog->topic) backlog_counter_restart(backlog);
     backlog_change(backlog);
     flush_start(self);
 }
@@ -164,7 +164,7 @@ static void on_delays_read(void *context, const struct managed_read *read, rt_er
 
 static void purge_prepare(struct operation *self) {
     struct broker_backlog *backlog = self->backlog;
-    self->next = backlog_census_next_unindexed(backlog, self->next);
+    self->next = backlog_counter_next_unindexed(backlog, self->next);
     if (self->next <= self->last)
         return backlog_read(backlog, self->next, self->last, on_delays_read, self);
     if (!backlog->taken.count && !backlog->subscription->pending &&
@@ -190,7 +190,7 @@ static void on_delays_read(void *context, const struct managed_read *read, rt_er
         self->next = entry->ordinal + 1;
         if (!broker_acks_has(backlog_acks(backlog), entry->ordinal) &&
             !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && facts.deliver_at_ms > 0)
-            backlog_census_add_delay(backlog, entry->ordinal, facts.deliver_at_ms);
+            backlog_counter_add_delay(backlog, entry->ordinal, facts.deliver_at_ms);
     }
     purge_prepare(self);
 }

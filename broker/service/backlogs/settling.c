@@ -6,7 +6,7 @@ bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_
     const struct backlog_key key = backlog_key_of(backlog, id);
     if (!key.ordinal || backlog_is_acked(backlog, key) || !backlog_taken_add(&backlog->taken, key))
         return false;
-    if (key.ordinal <= backlog->census.counted) backlog_census_claim(backlog, key.ordinal);
+    if (key.ordinal <= backlog->counter.counted) backlog_counter_claim(backlog, key.ordinal);
     return true;
 }
 
@@ -21,9 +21,9 @@ static void entry_ack(struct broker_backlog *self, uint64_t ordinal,
     if (broker_acks_has(backlog_acks(self), ordinal)) return;
     const uint64_t partial_acks = self->subscription->partial_acks;
     broker_consumer_ack(&self->consumer, id);
-    self->census.known.partial_acks += self->subscription->partial_acks - partial_acks;
+    self->counter.known.partial_acks += self->subscription->partial_acks - partial_acks;
     bool is_finished = !id->unacked_words || broker_acks_has(backlog_acks(self), ordinal);
-    backlog_census_settle(&self->census, ordinal, count, is_finished);
+    backlog_counter_settle(&self->counter, ordinal, count, is_finished);
 }
 
 void backlog_ack_in_batch(struct broker_backlog *self, struct backlog_key key, uint32_t count) {

@@ -23,7 +23,7 @@ struct backlog_withdrawals {
 };
 
 // What the cursor does not tell about the unacknowledged entries up to the ordinal `counted`.
-struct backlog_census {
+struct backlog_counter {
     uint64_t counted;
     // The furthest `counted` before a restart. The index has the delayed entries up to both.
     uint64_t indexed;
@@ -94,7 +94,7 @@ struct backlog_appends {
     struct backlog_offloaded {
         struct backlog_identities identities;
         uint64_t recalled, last;  // ordinals
-        struct rt_timer patience;
+        struct rt_timer timeout;
         bool has_begun, is_reading;
     } offloaded;
 };
@@ -104,7 +104,7 @@ struct backlog_appends {
 struct backlog_checkpoint {
     int64_t note;
     uint64_t delivered;        // earlier owners may have taken the entries up to this ordinal
-    uint64_t counted, sifted;  // those of the census, as last stored
+    uint64_t counted, sifted;  // those of the message counter, as last stored
     struct backlog_failures *failures;
     struct backlog_mark *marks;
     uint32_t rewinds;
@@ -147,7 +147,7 @@ struct broker_backlog {
     struct broker_watcher watcher;
 
     struct backlog_taken taken;
-    struct backlog_census census;
+    struct backlog_counter counter;
     struct backlog_intake intake;
     struct backlog_urgent urgent;
     struct backlog_section *sections;  // uthash of its batches in `cache`
@@ -160,7 +160,7 @@ struct broker_backlog {
 
     struct rt_flush advance;
     struct rt_account_wait memory_wait;
-    struct rt_timer patience;  // limits the time for which opening waits for the census
+    struct rt_timer timeout;  // limits the time for which opening waits for the message counter
     struct broker_backlog_op opening_flush;
     unsigned operations, purges;  // under way
     rt_err err;                   // why it is lost
@@ -201,26 +201,27 @@ typedef void backlog_read_fn(void *context, const struct managed_read *read, rt_
 void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, backlog_read_fn *done,
                   void *context);
 
-// census.c
-void backlog_census_init(struct broker_backlog *self);
+// counter.c
+void backlog_counter_init(struct broker_backlog *self);
 // Goes on from the checkpoint. `is_current`: the cursor has not changed since then.
-void backlog_census_begin(struct broker_backlog *self, bool is_current);
+void backlog_counter_begin(struct broker_backlog *self, bool is_current);
 // Whether it may leave the next entry uncounted, because that lies in tiered storage.
-bool backlog_census_rests(const struct broker_backlog *self);
-void backlog_census_advance(struct broker_backlog *self);
-void backlog_census_restart(struct broker_backlog *self);
-void backlog_census_check(struct broker_backlog *self);  // notices what others have withdrawn
+bool backlog_counter_rests(const struct broker_backlog *self);
+void backlog_counter_advance(struct broker_backlog *self);
+void backlog_counter_restart(struct broker_backlog *self);
+void backlog_counter_check(struct broker_backlog *self);  // notices what others have withdrawn
 // A message of the entry was taken without being read.
-void backlog_census_claim(struct broker_backlog *self, uint64_t ordinal);
+void backlog_counter_claim(struct broker_backlog *self, uint64_t ordinal);
 // Enters the entry into the index of delayed entries, unless it is due.
-void backlog_census_add_delay(struct broker_backlog *self, uint64_t ordinal, int64_t deliver_at_ms);
+void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
+                               int64_t deliver_at_ms);
 // Returns the first unacknowledged entry from `ordinal` on that may have an unknown delay.
-uint64_t backlog_census_next_unindexed(const struct broker_backlog *self, uint64_t ordinal);
-void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
-                            int64_t deliver_at_ms);
+uint64_t backlog_counter_next_unindexed(const struct broker_backlog *self, uint64_t ordinal);
+void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
+                             int64_t deliver_at_ms);
 // Whether entries may turn out to have other messages than it has counted.
-static inline bool backlog_census_is_provisional(const struct backlog_census *census) {
-    return census->may_be_low || census->chains;
+static inline bool backlog_counter_is_provisional(const struct backlog_counter *counter) {
+    return counter->may_be_low || counter->chains;
 }
 
 // weighing.c
@@ -232,10 +233,10 @@ void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *we
 void backlog_weighing_supply(struct broker_backlog *self, struct backlog_weight *weight);
 // Follows the changes by others. False: one concerns an unweighed entry, and a restart is due.
 bool backlog_weighing_revise(struct broker_backlog *self);
-void backlog_census_take(struct backlog_census *census, uint64_t ordinal, size_t size);
+void backlog_counter_take(struct backlog_counter *counter, uint64_t ordinal, size_t size);
 // The backlog has acknowledged `count` messages of the entry.
-void backlog_census_settle(struct backlog_census *census, uint64_t ordinal, uint32_t count,
-                           bool is_finished);
+void backlog_counter_settle(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
+                            bool is_finished);
 
 // checkpoint.c
 void backlog_checkpoint_init(struct broker_backlog *self);

@@ -115,7 +115,7 @@ bool backlog_urgent_overtakes(struct broker_backlog *self, uint64_t oldest) {
 void backlog_urgent_take(struct broker_backlog *self) {
     struct urgent_entry *entry = rt_container_of(self->urgent.head, struct urgent_entry, message);
     (void)backlog_taken_add(&self->taken, (struct backlog_key){.ordinal = entry->ordinal});
-    backlog_census_take(&self->census, entry->ordinal, entry->parts.payload.size);
+    backlog_counter_take(&self->counter, entry->ordinal, entry->parts.payload.size);
     broker_stats_fetched(self->topic, &(struct broker_stored){entry->parts.payload.size, 1, false});
     self->urgent.head = NULL;
     entry_free(entry);

@@ -1,6 +1,7 @@
-// Counts the messages of single entries. Once others have changed the subscription, the census
-// keeps the weights of its entries, and follows further changes without reading the log again.
-#include "broker/parts/transactions/figures.h"
+// Counts the messages of single entries. Once others have changed the subscription, the message
+// counter keeps the weights of its entries, and follows further changes without reading the log
+// again.
+#include "broker/parts/transactions/stats.h"
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/delivery.h"
@@ -40,9 +41,9 @@ static int64_t ready_bytes(const struct broker_backlog *self, const struct backl
 }
 
 // Marks a count that holds only until others change something, or the backlog is closed.
-static uint32_t count_for_now(struct backlog_census *census, struct backlog_weight *weight,
+static uint32_t count_for_now(struct backlog_counter *counter, struct backlog_weight *weight,
                               uint32_t count) {
-    census->may_be_low = census->is_irregular = weight->is_provisional = true;
+    counter->may_be_low = counter->is_irregular = weight->is_provisional = true;
     return count;
 }
 
@@ -56,33 +57,33 @@ static uint32_t unheld_count(const struct broker_backlog *self, struct backlog_k
 // A chunked message counts with the chunk that completes it. Dispatch may have ended it with a
 // later copy of that chunk, which is then the taken one.
 static uint32_t chunk_count(struct broker_backlog *self, struct backlog_weight *weight) {
-    struct backlog_census *census = &self->census;
+    struct backlog_counter *counter = &self->counter;
     if (broker_chunk_is_spent(self->subscription, &weight->chunk, weight->ordinal))
-        return count_for_now(census, weight, 0);
+        return count_for_now(counter, weight, 0);
     const enum backlog_chunk_role role =
-        backlog_chains_add(&census->chains, backlog_acks(self), weight->ordinal, &weight->chunk);
+        backlog_chains_add(&counter->chains, backlog_acks(self), weight->ordinal, &weight->chunk);
     if (role != BACKLOG_CHUNK_STRAY) return role == BACKLOG_CHUNK_COMPLETES;
     if (weight->size_count && backlog_taken_has(&self->taken, first_key(weight)))
         weight->bytes -= weight->sizes[0];
-    return count_for_now(census, weight, 0);
+    return count_for_now(counter, weight, 0);
 }
 
 // An entry that another consumer holds, or a delayed batch, counts as what is subtracted for it.
 static uint32_t message_count(struct broker_backlog *self, struct backlog_weight *weight) {
-    struct backlog_census *census = &self->census;
+    struct backlog_counter *counter = &self->counter;
     const uint64_t ordinal = weight->ordinal;
     const struct broker_pending *foreign = foreign_pending(self, ordinal);
     const bool is_in_txn = is_held(self, (struct backlog_key){.ordinal = ordinal});
     if (weight->is_damaged) return 0;  // dispatch reports it
     // Copies of chunks before and behind a message that others have do not form another one.
     if (weight->is_chunk && (foreign || is_in_txn))
-        backlog_chains_forget(&census->chains, &weight->chunk.key);
+        backlog_chains_forget(&counter->chains, &weight->chunk.key);
     if (foreign && (weight->is_chunk || weight->batch_size))
-        return count_for_now(census, weight, foreign->messages);
-    if (is_in_txn) return count_for_now(census, weight, unheld_count(self, first_key(weight)));
+        return count_for_now(counter, weight, foreign->messages);
+    if (is_in_txn) return count_for_now(counter, weight, unheld_count(self, first_key(weight)));
     if (weight->is_chunk) return chunk_count(self, weight);
     if (!weight->batch_size) return 1;
-    if (backlog_is_delayed(self, ordinal)) return count_for_now(census, weight, 1);
+    if (backlog_is_delayed(self, ordinal)) return count_for_now(counter, weight, 1);
     return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal),
                                   weight->batch_size);
 }
@@ -94,48 +95,48 @@ static bool weigh(struct broker_backlog *self, struct backlog_weight *weight) {
     const uint32_t count = message_count(self, weight);
     weight->surplus = (int64_t)count - 1;
     if (count) weight->bytes += ready_bytes(self, weight);
-    self->census.is_irregular |= count != 1;
+    self->counter.is_irregular |= count != 1;
     return weight->is_provisional || weight->is_chunk || foreign_pending(self, weight->ordinal) ||
            broker_acks_batch(backlog_acks(self), weight->ordinal);
 }
 
-static void bytes_change(struct backlog_census *census, int64_t change) {
-    const bool is_below_zero = change < 0 && (uint64_t)-change > census->bytes;
-    census->bytes = is_below_zero ? 0 : census->bytes + (uint64_t)change;
+static void bytes_change(struct backlog_counter *counter, int64_t change) {
+    const bool is_below_zero = change < 0 && (uint64_t)-change > counter->bytes;
+    counter->bytes = is_below_zero ? 0 : counter->bytes + (uint64_t)change;
 }
 
 void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *weight) {
-    struct backlog_census *census = &self->census;
+    struct backlog_counter *counter = &self->counter;
     const bool is_unsettled = weigh(self, weight);
-    census->surplus += weight->surplus;
-    bytes_change(census, weight->bytes);
-    if (!census->keeps_weights) return rt_free(weight);
-    backlog_weights_add(&census->weights, weight, is_unsettled);
+    counter->surplus += weight->surplus;
+    bytes_change(counter, weight->bytes);
+    if (!counter->keeps_weights) return rt_free(weight);
+    backlog_weights_add(&counter->weights, weight, is_unsettled);
 }
 
 void backlog_weighing_supply(struct broker_backlog *self, struct backlog_weight *weight) {
     const bool is_unsettled = weigh(self, weight);
-    backlog_weights_add(&self->census.weights, weight, is_unsettled);
+    backlog_weights_add(&self->counter.weights, weight, is_unsettled);
 }
 
 // THE BACKLOG'S OWN CHANGES
 
-void backlog_census_take(struct backlog_census *census, uint64_t ordinal, size_t size) {
-    struct backlog_weight *weight = backlog_weights_find(&census->weights, ordinal);
-    if (ordinal <= census->counted) bytes_change(census, -(int64_t)size);
+void backlog_counter_take(struct backlog_counter *counter, uint64_t ordinal, size_t size) {
+    struct backlog_weight *weight = backlog_weights_find(&counter->weights, ordinal);
+    if (ordinal <= counter->counted) bytes_change(counter, -(int64_t)size);
     if (weight) weight->bytes -= (int64_t)size;
 }
 
 // A copy of a last chunk can be left with a share, which the next revision takes back.
-void backlog_census_settle(struct backlog_census *census, uint64_t ordinal, uint32_t count,
-                           bool is_finished) {
-    struct backlog_weight *weight = backlog_weights_find(&census->weights, ordinal);
+void backlog_counter_settle(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
+                            bool is_finished) {
+    struct backlog_weight *weight = backlog_weights_find(&counter->weights, ordinal);
     const int64_t change = is_finished - (int64_t)count;
-    census->known.acked += is_finished;
-    if (ordinal <= census->counted) census->surplus += change;
+    counter->known.acked += is_finished;
+    if (ordinal <= counter->counted) counter->surplus += change;
     if (weight) weight->surplus += change;
     if (is_finished && !(weight && (weight->surplus || weight->bytes)))
-        backlog_weights_remove(&census->weights, ordinal);
+        backlog_weights_remove(&counter->weights, ordinal);
 }
 
 // CHANGES BY OTHERS
@@ -163,20 +164,20 @@ static void touched_collect(const struct broker_backlog *self, struct broker_ord
 }
 
 bool backlog_weighing_revise(struct broker_backlog *self) {
-    struct backlog_census *census = &self->census;
-    struct backlog_weights *weights = &census->weights;
+    struct backlog_counter *counter = &self->counter;
+    struct backlog_weights *weights = &counter->weights;
     int64_t bytes = 0;
     if (acked_next(self, &weights->unweighed, 1)) return false;
     touched_collect(self, &weights->unsettled);
     for (uint64_t at = 1; (at = acked_next(self, &weights->weighed, at)); at++)
         (void)broker_ordinal_set_add(&weights->unsettled, at);
-    backlog_chains_clear(&census->chains);
-    census->may_be_low = false;
+    backlog_chains_clear(&counter->chains);
+    counter->may_be_low = false;
     for (uint64_t at = 1; (at = broker_ordinal_set_next(&weights->unsettled, at)); at++) {
         struct backlog_weight *weight = backlog_weights_find(weights, at);
         if (broker_ordinal_set_has(&weights->unweighed, at)) return false;
         if (weight) {
-            census->surplus -= weight->surplus;
+            counter->surplus -= weight->surplus;
             bytes -= weight->bytes;
         }
         if (!weight || broker_acks_has(backlog_acks(self), at)) {
@@ -185,9 +186,9 @@ bool backlog_weighing_revise(struct broker_backlog *self) {
             continue;
         }
         if (!weigh(self, weight)) (void)broker_ordinal_set_remove(&weights->unsettled, at);
-        census->surplus += weight->surplus;
+        counter->surplus += weight->surplus;
         bytes += weight->bytes;
     }
-    bytes_change(census, bytes);
+    bytes_change(counter, bytes);
     return true;
 }

@@ -1,5 +1,5 @@
-// What single entries add to a census, and what it has to know to count them again without reading
-// them. Entries beyond a budget of memory are only listed.
+// What single entries add to a message counter, and what it has to know to count them again without
+// reading them. Entries beyond a budget of memory are only listed.
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_WEIGHTS_H
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_WEIGHTS_H
 
@@ -10,7 +10,7 @@
 struct backlog_weight {
     uint64_t ordinal;
     UT_hash_handle hh;
-    int64_t surplus, bytes;  // its share in those of the census
+    int64_t surplus, bytes;  // its share in those of the message counter
     struct broker_chunk chunk;
     bool is_chunk;  // `chunk` is valid
     bool is_damaged, is_provisional;

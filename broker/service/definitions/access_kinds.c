@@ -9,7 +9,7 @@
 #include "broker/service/manage/table_edits.h"
 
 struct access {
-    struct broker_definition_lane *lane;
+    struct broker_definition_worker *worker;
     struct broker_tables *tables;
     struct broker_tables_watch watch;
     struct broker_tables_sync sync;
@@ -27,28 +27,28 @@ static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind
     struct access *self = rt_container_of(watch, struct access, watch);
     struct rt_arena arena = {0};
     if (kind != self->edit.kind || (space.size && !rt_bytes_equal(space, self->edit.space))) return;
-    if (!key.size) return broker_definition_rescan(self->lane);
-    broker_definition_changed(self->lane, rt_arena_text(&arena, key));
+    if (!key.size) return broker_definition_rescan(self->worker);
+    broker_definition_changed(self->worker, rt_arena_text(&arena, key));
     rt_arena_fini(&arena);
 }
 
-static void access_list(struct broker_definition_lane *lane) {
-    struct access *self = lane->state;
+static void access_list(struct broker_definition_worker *worker) {
+    struct access *self = worker->state;
     const struct broker_table *table = NULL;
     const struct broker_entry *entry = NULL;
     rt_err err = broker_tables_get(self->tables, self->edit.kind, self->edit.space, &table);
     while (!err) {
         err = broker_table_next(table, entry ? entry->key : RT_BYTES_LITERAL(""), &entry);
-        if (!err) broker_definition_found(lane, (const char *)entry->key.data);
+        if (!err) broker_definition_found(worker, (const char *)entry->key.data);
     }
-    broker_definition_done(lane, err == RT_ENOTFOUND ? RT_OK : err, NULL);
+    broker_definition_done(worker, err == RT_ENOTFOUND ? RT_OK : err, NULL);
 }
 
 static void user_remove(struct access *self);
 
 static const struct broker_definition *user_record(const struct access *self) {
-    return definitions_find(definitions_lane_table(self->lane), definitions_of_users.name,
-                            self->lane->key);
+    return definitions_find(definitions_worker_table(self->worker), definitions_of_users.name,
+                            self->worker->key);
 }
 
 // Users that the clusters had before they shared them are only found, and are no namesakes.
@@ -62,38 +62,38 @@ static bool is_later_user(const struct broker_definition *record, int64_t genera
 // A user whose removal has begun counts as absent. If a change from another cluster waits, the
 // removal is ended first, so that the name keeps no rights.
 static void user_read_end(struct access *self) {
-    struct broker_definition_lane *lane = self->lane;
+    struct broker_definition_worker *worker = self->worker;
     const struct broker_definition *record = user_record(self);
     const bool is_pending = record && record->here.is_pending;
     struct broker_removal removal;
-    const rt_err err = broker_removal_find(self->tables, rt_bytes_of(lane->key), &removal);
-    if (err) return broker_definition_done(lane, err, NULL);
-    self->generation = lane->value ? broker_user_generation(lane->value) : -1;
-    const int64_t last = lane->value ? self->generation : removal.generation - 1;
-    if (is_pending && last >= 0 && is_later_user(record, last)) definitions_lane_yield(lane);
-    if (json_object_get(lane->value, BROKER_REMOVAL_MARK) &&
-        !json_object_get(lane->value, "password")) {
-        json_decref(lane->value);
-        lane->value = NULL;
+    const rt_err err = broker_removal_find(self->tables, rt_bytes_of(worker->key), &removal);
+    if (err) return broker_definition_done(worker, err, NULL);
+    self->generation = worker->value ? broker_user_generation(worker->value) : -1;
+    const int64_t last = worker->value ? self->generation : removal.generation - 1;
+    if (is_pending && last >= 0 && is_later_user(record, last)) definitions_worker_yield(worker);
+    if (json_object_get(worker->value, BROKER_REMOVAL_MARK) &&
+        !json_object_get(worker->value, "password")) {
+        json_decref(worker->value);
+        worker->value = NULL;
         if (is_pending) return user_remove(self);
     }
-    broker_definition_done(lane, RT_OK, NULL);
+    broker_definition_done(worker, RT_OK, NULL);
 }
 
 static void on_synced(struct broker_tables_sync *sync) {
     struct access *self = rt_container_of(sync, struct access, sync);
     const struct broker_entry *entry = NULL;
     rt_err err = broker_tables_find(self->tables, self->edit.kind, self->edit.space,
-                                    rt_bytes_of(self->lane->key), &entry);
-    if (!err) err = rt_json_parse(entry->text, &self->lane->value, NULL);
+                                    rt_bytes_of(self->worker->key), &entry);
+    if (!err) err = rt_json_parse(entry->text, &self->worker->value, NULL);
     if (err == RT_ENOTFOUND) err = RT_OK;
     if (!err && self->edit.kind == BROKER_TABLE_USERS) return user_read_end(self);
-    broker_definition_done(self->lane, err, NULL);
+    broker_definition_done(self->worker, err, NULL);
 }
 
 // A former keeper may have applied a change that this broker's copy still lacks.
-static void access_read(struct broker_definition_lane *lane) {
-    struct access *self = lane->state;
+static void access_read(struct broker_definition_worker *worker) {
+    struct access *self = worker->state;
     broker_tables_sync(self->tables, &self->sync);
 }
 
@@ -102,7 +102,7 @@ static rt_err value_merge(struct broker_table_edit *edit, size_t item, json_t **
     (void)item;
     (void)why;
     json_decref(*value);
-    *value = json_deep_copy(rt_container_of(edit, struct access, edit)->lane->value);
+    *value = json_deep_copy(rt_container_of(edit, struct access, edit)->worker->value);
     return RT_OK;
 }
 
@@ -113,14 +113,14 @@ static void access_free(struct access *self) {
 
 static void on_edited(struct broker_table_edit *edit, rt_err err) {
     struct access *self = rt_container_of(edit, struct access, edit);
-    broker_definition_done(self->lane, err ? err : self->item.err, err ? NULL : self->item.why);
+    broker_definition_done(self->worker, err ? err : self->item.err, err ? NULL : self->item.why);
     if (self->is_closed) access_free(self);
 }
 
-static void access_apply(struct broker_definition_lane *lane) {
-    struct access *self = lane->state;
+static void access_apply(struct broker_definition_worker *worker) {
+    struct access *self = worker->state;
     rt_arena_clear(&self->arena);
-    self->item = (struct broker_table_item){.key = rt_bytes_of(lane->key)};
+    self->item = (struct broker_table_item){.key = rt_bytes_of(worker->key)};
     broker_table_edit_start(&self->edit, self->tables);
 }
 
@@ -136,8 +136,8 @@ static void on_removed(struct broker_manage_request *request) {
     self->generation = -1;
     const bool was_closed = self->is_closed, has_namesake = self->has_namesake;
     self->has_namesake = false;
-    if (is_gone && has_namesake && !was_closed) return access_apply(self->lane);
-    broker_definition_done(self->lane, is_gone && !has_namesake ? RT_OK : RT_EAGAIN, why);
+    if (is_gone && has_namesake && !was_closed) return access_apply(self->worker);
+    broker_definition_done(self->worker, is_gone && !has_namesake ? RT_OK : RT_EAGAIN, why);
     if (was_closed) access_free(self);
 }
 
@@ -151,42 +151,42 @@ static int64_t removal_ms_of(const struct access *self) {
 
 // A user also has rights that only this cluster knows.
 static void user_remove(struct access *self) {
-    struct broker_definition_lane *lane = self->lane;
+    struct broker_definition_worker *worker = self->worker;
     struct broker_principal principal;
     rt_arena_clear(&self->arena);
     self->is_removing = true;
     self->removal = (struct broker_manage_request){
         .action = BROKER_MANAGE_EDIT_USERS,
-        .value = json_pack("[{ss ss sI}]", "name", lane->key, "action", "remove", "ms",
+        .value = json_pack("[{ss ss sI}]", "name", worker->key, "action", "remove", "ms",
                            (json_int_t)removal_ms_of(self)),
         .is_global = true,
         .done = on_removed};
-    broker_principal_init(&principal, lane->service, NULL);
+    broker_principal_init(&principal, worker->service, NULL);
     broker_principal_assume_broker(&principal);
     broker_manage_start(&self->removal, &principal);
     broker_principal_fini(&principal);
 }
 
-// A change of a user that was removed here is not applied. The lane then reads the namesake as a
+// A change of a user that was removed here is not applied. The worker then reads the namesake as a
 // change of this cluster, and sends it again.
-static void user_apply(struct broker_definition_lane *lane) {
-    struct access *self = lane->state;
+static void user_apply(struct broker_definition_worker *worker) {
+    struct access *self = worker->state;
     const struct broker_definition *record = user_record(self);
-    if (!lane->value) return user_remove(self);
-    const int64_t generation = broker_user_generation(lane->value);
+    if (!worker->value) return user_remove(self);
+    const int64_t generation = broker_user_generation(worker->value);
     if (self->generation < 0 || generation == self->generation ||
         (record && record->form == BROKER_DEFINITION_FOUND))
-        return access_apply(lane);
-    if (generation < self->generation) return broker_definition_done(lane, RT_OK, NULL);
+        return access_apply(worker);
+    if (generation < self->generation) return broker_definition_done(worker, RT_OK, NULL);
     self->has_namesake = true;
     user_remove(self);
 }
 
-static void access_open(struct broker_definition_lane *lane, enum broker_table_kind kind,
+static void access_open(struct broker_definition_worker *worker, enum broker_table_kind kind,
                         const char *space) {
-    struct access *self = lane->state = RT_NEW(struct access);
-    self->lane = lane;
-    self->tables = broker_service_tables(lane->service);
+    struct access *self = worker->state = RT_NEW(struct access);
+    self->worker = worker;
+    self->tables = broker_service_tables(worker->service);
     self->watch.changed = on_changed;
     self->sync.done = on_synced;
     self->edit = (struct broker_table_edit){.kind = kind,
@@ -199,22 +199,22 @@ static void access_open(struct broker_definition_lane *lane, enum broker_table_k
     broker_tables_watch(self->tables, &self->watch);
 }
 
-static void access_close(struct broker_definition_lane *lane) {
-    struct access *self = lane->state;
+static void access_close(struct broker_definition_worker *worker) {
+    struct access *self = worker->state;
     self->is_closed = true;
     broker_tables_unwatch(&self->watch);
     if (self->is_removing) return;
     if (self->edit.editor) return broker_table_edit_cancel(&self->edit);
-    if (broker_tables_sync_cancel(&self->sync)) broker_definition_done(lane, RT_ECANCELED, NULL);
+    if (broker_tables_sync_cancel(&self->sync)) broker_definition_done(worker, RT_ECANCELED, NULL);
     access_free(self);
 }
 
-static void users_open(struct broker_definition_lane *lane) {
-    access_open(lane, BROKER_TABLE_USERS, "");
+static void users_open(struct broker_definition_worker *worker) {
+    access_open(worker, BROKER_TABLE_USERS, "");
 }
 
-static void rules_open(struct broker_definition_lane *lane) {
-    access_open(lane, BROKER_TABLE_RULES, lane->space);
+static void rules_open(struct broker_definition_worker *worker) {
+    access_open(worker, BROKER_TABLE_RULES, worker->space);
 }
 
 const struct broker_definition_kind definitions_of_users = {.name = "users",

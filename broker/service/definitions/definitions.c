@@ -117,7 +117,7 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
                                 "AMQP's queues and Kafka's groups, which stay local until "
                                 "'namespaces set-replicated-definitions' is run",
                                 1);
-        definitions_lanes_tell(at, report);
+        definitions_workers_tell(at, report);
         definitions_peers_tell(at, report);
     }
     users_tell(self, report);

@@ -17,7 +17,7 @@
 // KINDS
 
 // One kind in one namespace, while this broker is the keeper. It runs one operation at a time.
-struct broker_definition_lane {
+struct broker_definition_worker {
     struct broker_service *service;
     const char *space;       // "tenant/namespace"
     const json_t *clusters;  // the names of the other clusters that it lists; may change
@@ -53,37 +53,37 @@ struct broker_definition_kind {
     // returns true for its key.
     bool (*has_messages)(const char *key);
 
-    void (*open)(struct broker_definition_lane *lane);  // may be NULL
+    void (*open)(struct broker_definition_worker *worker);  // may be NULL
     // No operation follows, and broker_definition_changed must not be called any more. An operation
-    // in flight still has to end, and the lane is valid until then. May be NULL.
-    void (*close)(struct broker_definition_lane *lane);
+    // in flight still has to end, and the worker is valid until then. May be NULL.
+    void (*close)(struct broker_definition_worker *worker);
 
     // Each operation ends with broker_definition_done, perhaps before it returns.
 
     // Calls broker_definition_found for each local key. Runs at first, and then now and then.
-    void (*list)(struct broker_definition_lane *lane);
+    void (*list)(struct broker_definition_worker *worker);
     // The result has every `apply` that has ended. A missing value must be certain, since it
     // deletes the definition everywhere. NULL, like `list`: the kind has only events.
-    void (*read)(struct broker_definition_lane *lane);
+    void (*read)(struct broker_definition_worker *worker);
     // May run twice. The value is from another cluster, and has to be checked. After an error it is
     // repeated, with growing pauses, and reported; RT_ENOTFOUND, for something that the definition
     // belongs to and that does not exist here, is not reported.
-    void (*apply)(struct broker_definition_lane *lane);
+    void (*apply)(struct broker_definition_worker *worker);
 };
 
-// For a listener's `open`. `kind` is static. All lanes are closed before the listeners drain.
+// For a listener's `open`. `kind` is static. All workers are closed before the listeners drain.
 void broker_definitions_register(struct broker_service *service,
                                  const struct broker_definition_kind *kind, void *context);
 
 // `why` is for the operator, and may be NULL. It is copied.
-void broker_definition_done(struct broker_definition_lane *lane, rt_err err, const char *why);
-void broker_definition_found(struct broker_definition_lane *lane, const char *key);
+void broker_definition_done(struct broker_definition_worker *worker, rt_err err, const char *why);
+void broker_definition_found(struct broker_definition_worker *worker, const char *key);
 // The key may have been created, changed or deleted here, also by `apply`. At any time.
-void broker_definition_changed(struct broker_definition_lane *lane, const char *key);
+void broker_definition_changed(struct broker_definition_worker *worker, const char *key);
 // Any key may have changed: `list` runs again, and every key is read.
-void broker_definition_rescan(struct broker_definition_lane *lane);
+void broker_definition_rescan(struct broker_definition_worker *worker);
 
-// What the table says about a key of a guarded kind. Not for a lane that is closed.
+// What the table says about a key of a guarded kind. Not for a worker that is closed.
 struct broker_definition_state {
     bool exists;   // some cluster has a value
     bool is_late;  // its last change is, as described at `has_messages`
@@ -91,7 +91,7 @@ struct broker_definition_state {
     // value was here before, or that is not known yet.
     const char *source;
 };
-struct broker_definition_state broker_definition_state(struct broker_definition_lane *lane,
+struct broker_definition_state broker_definition_state(struct broker_definition_worker *worker,
                                                        const char *key);
 
 // NOTES, for kinds that cannot watch their records. Any loop of any broker.

@@ -11,15 +11,16 @@
 // Where the definitions of a kind are in the record.
 struct layout {
     json_t *(*flatten)(json_t *record);  // returns them by key
-    rt_err (*put)(json_t *record, const struct broker_definition_lane *lane, struct rt_why *why);
+    rt_err (*put)(json_t *record, const struct broker_definition_worker *worker,
+                  struct rt_why *why);
 };
 
 struct view {
-    struct broker_definition_lane *lane;
+    struct broker_definition_worker *worker;
     const struct layout *layout;
     struct followed *followed;
     json_t *flat;                     // of the record as it was last read; NULL: it has to be read
-    json_t *reported;                 // as it was when the lane last heard of changes
+    json_t *reported;                 // as it was when the worker last heard of changes
     void (*then)(struct view *self);  // NULL: no operation is in flight
     struct broker_steps steps;
     struct rt_arena arena;
@@ -37,7 +38,7 @@ static void view_free(struct view *self) {
 
 static void operation_end(struct view *self, rt_err err, const char *why) {
     self->then = NULL;
-    broker_definition_done(self->lane, err, why);
+    broker_definition_done(self->worker, err, why);
     if (self->is_closed) view_free(self);
 }
 
@@ -52,7 +53,7 @@ static void differences_report(struct view *self, json_t *some, const json_t *ot
     json_t *value;
     json_object_foreach(some, key, value) {
         if (!json_equal(value, json_object_get(others, key)))
-            broker_definition_changed(self->lane, key);
+            broker_definition_changed(self->worker, key);
     }
 }
 
@@ -82,7 +83,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
 
 static void steps_begin(struct view *self, void (*then)(struct view *self)) {
     rt_arena_clear(&self->arena);
-    self->steps.path = rt_arena_print(&self->arena, "/admin/policies/%s", self->lane->space);
+    self->steps.path = rt_arena_print(&self->arena, "/admin/policies/%s", self->worker->space);
     self->then = then;
     self->is_outdated = false;
     json_decref(self->flat);
@@ -100,27 +101,27 @@ static void flat_get(struct view *self, void (*then)(struct view *self)) {
 static void keys_report(struct view *self) {
     const char *key;
     json_t *value;
-    json_object_foreach(self->flat, key, value) broker_definition_found(self->lane, key);
+    json_object_foreach(self->flat, key, value) broker_definition_found(self->worker, key);
     operation_end(self, RT_OK, NULL);
 }
 
-static void view_list(struct broker_definition_lane *lane) {
-    flat_get(lane->state, keys_report);
+static void view_list(struct broker_definition_worker *worker) {
+    flat_get(worker->state, keys_report);
 }
 
 static void value_report(struct view *self) {
-    self->lane->value = json_incref(json_object_get(self->flat, self->lane->key));
+    self->worker->value = json_incref(json_object_get(self->flat, self->worker->key));
     operation_end(self, RT_OK, NULL);
 }
 
-static void view_read(struct broker_definition_lane *lane) {
-    flat_get(lane->state, value_report);
+static void view_read(struct broker_definition_worker *worker) {
+    flat_get(worker->state, value_report);
 }
 
 static bool record_change(struct broker_steps *steps, json_t *record) {
     struct view *self = rt_container_of(steps, struct view, steps);
     struct rt_why why = {{0}};
-    rt_err err = self->layout->put(record, self->lane, &why);
+    rt_err err = self->layout->put(record, self->worker, &why);
     if (err) operation_end(self, err, why.text);
     return !err;
 }
@@ -130,26 +131,26 @@ static void on_written(struct broker_steps *steps, rt_err err) {
     operation_end(rt_container_of(steps, struct view, steps), RT_OK, NULL);
 }
 
-static void view_apply(struct broker_definition_lane *lane) {
-    struct view *self = lane->state;
+static void view_apply(struct broker_definition_worker *worker) {
+    struct view *self = worker->state;
     steps_begin(self, value_report);
     broker_steps_update(&self->steps, record_change, false, on_written);
 }
 
-static void view_open(struct broker_definition_lane *lane, const struct layout *layout) {
-    struct view *self = lane->state = RT_NEW(struct view);
-    self->lane = lane;
+static void view_open(struct broker_definition_worker *worker, const struct layout *layout) {
+    struct view *self = worker->state = RT_NEW(struct view);
+    self->worker = worker;
     self->layout = layout;
-    self->steps = (struct broker_steps){.service = lane->service,
+    self->steps = (struct broker_steps){.service = worker->service,
                                         .arena = &self->arena,
                                         .is_stopping = &self->is_closed,
                                         .refused = on_refused};
     steps_begin(self, NULL);
-    self->followed = followed_start(lane->service, self->steps.path, false, on_changed, self);
+    self->followed = followed_start(worker->service, self->steps.path, false, on_changed, self);
 }
 
-static void view_close(struct broker_definition_lane *lane) {
-    struct view *self = lane->state;
+static void view_close(struct broker_definition_worker *worker) {
+    struct view *self = worker->state;
     self->is_closed = true;
     followed_end(self->followed);
     if (self->then) return broker_steps_cancel(&self->steps);
@@ -185,23 +186,23 @@ static json_t *settings_flatten(json_t *record) {
     return flat;
 }
 
-static rt_err setting_put(json_t *record, const struct broker_definition_lane *lane,
+static rt_err setting_put(json_t *record, const struct broker_definition_worker *worker,
                           struct rt_why *why) {
-    size_t tenant_size = strcspn(lane->space, "/");
-    const struct broker_name space = {.tenant = RT_BYTES(lane->space, tenant_size),
-                                      .space = rt_bytes_of(lane->space + tenant_size + 1)};
-    if (!is_setting(lane->key) || (lane->value && !json_is_string(lane->value)))
+    size_t tenant_size = strcspn(worker->space, "/");
+    const struct broker_name space = {.tenant = RT_BYTES(worker->space, tenant_size),
+                                      .space = rt_bytes_of(worker->space + tenant_size + 1)};
+    if (!is_setting(worker->key) || (worker->value && !json_is_string(worker->value)))
         return rt_why_set(why, RT_EINVAL, "it is no setting of queues, and no default of Kafka");
-    json_t *pair = json_pack("{sO*}", lane->key, lane->value);
+    json_t *pair = json_pack("{sO*}", worker->key, worker->value);
     rt_err err = broker_queue_properties_check(&space, pair, BROKER_QUEUE_OF_TOPICS, why);
     json_decref(pair);
-    if (!err) member_put(object_within(record, "properties"), lane->key, lane->value);
+    if (!err) member_put(object_within(record, "properties"), worker->key, worker->value);
     return err;
 }
 
-static void settings_open(struct broker_definition_lane *lane) {
+static void settings_open(struct broker_definition_worker *worker) {
     static const struct layout layout = {settings_flatten, setting_put};
-    view_open(lane, &layout);
+    view_open(worker, &layout);
 }
 
 const struct broker_definition_kind definitions_of_namespaces = {.name = "settings",
@@ -259,31 +260,31 @@ static void list_put(json_t *lists, const char *name, const char *item, bool is_
     json_decref(list);
 }
 
-static rt_err grant_put(json_t *record, const struct broker_definition_lane *lane,
+static rt_err grant_put(json_t *record, const struct broker_definition_worker *worker,
                         struct rt_why *why) {
     const char *member = "", *topic = NULL, *name = NULL, *item = NULL;
     json_t *key = NULL;
-    RT_IGNORE(rt_json_parse(rt_bytes_of(lane->key), &key, NULL));  // it is refused below
+    RT_IGNORE(rt_json_parse(rt_bytes_of(worker->key), &key, NULL));  // it is refused below
     bool is_valid = json_array_size(key) == 4
                         ? !json_unpack(key, "[ssss!]", &member, &topic, &name, &item) &&
                               strcmp(member, "destination_auth") == 0
                         : key && !json_unpack(key, "[sss!]", &member, &name, &item) &&
                               (strcmp(member, "namespace_auth") == 0 ||
                                strcmp(member, "subscription_auth_roles") == 0);
-    is_valid = is_valid && (!lane->value || json_is_true(lane->value));
+    is_valid = is_valid && (!worker->value || json_is_true(worker->value));
     if (is_valid) {
         json_t *outer = object_within(object_within(record, "auth_policies"), member);
         json_t *lists = topic ? object_within(outer, topic) : outer;
-        list_put(lists, name, item, lane->value != NULL);
+        list_put(lists, name, item, worker->value != NULL);
         if (topic && !json_object_size(lists)) json_object_del(outer, topic);
     }
     json_decref(key);
     return is_valid ? RT_OK : rt_why_set(why, RT_EINVAL, "it is no grant");
 }
 
-static void grants_open(struct broker_definition_lane *lane) {
+static void grants_open(struct broker_definition_worker *worker) {
     static const struct layout layout = {grants_flatten, grant_put};
-    view_open(lane, &layout);
+    view_open(worker, &layout);
 }
 
 const struct broker_definition_kind definitions_of_grants = {.name = BROKER_KIND_GRANTS,

@@ -14,7 +14,7 @@
 #include "runtime/json/json.h"
 
 struct claims {
-    struct broker_definition_lane *lane;
+    struct broker_definition_worker *worker;
     struct broker_tables *tables;
     struct broker_tables_watch watch;
     struct broker_tables_sync sync;
@@ -27,18 +27,18 @@ struct claims {
 
 static bool key_parse(struct claims *self) {
     char *end = NULL;
-    const unsigned long bucket = strtoul(self->lane->key, &end, 10);
+    const unsigned long bucket = strtoul(self->worker->key, &end, 10);
     self->bucket = (unsigned)bucket;
     self->cluster = end + 1;
     return bucket < BROKER_SPACE_TABLE_BUCKETS && *end == '/' && end[1];
 }
 
 static const char *own_key(const struct claims *self, unsigned bucket, struct rt_arena *arena) {
-    return rt_arena_print(arena, "%u/%s", bucket, broker_service_cluster(self->lane->service));
+    return rt_arena_print(arena, "%u/%s", bucket, broker_service_cluster(self->worker->service));
 }
 
 static bool is_own(const struct claims *self) {
-    return strcmp(self->cluster, broker_service_cluster(self->lane->service)) == 0;
+    return strcmp(self->cluster, broker_service_cluster(self->worker->service)) == 0;
 }
 
 // Adds the claims of the key to `value`.
@@ -65,13 +65,14 @@ static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind
     struct rt_arena arena = {0};
     if (kind != BROKER_TABLE_OWNERS || (space.size && !rt_bytes_equal(space, self->edit.space)))
         return;
-    if (!key.size) return broker_definition_rescan(self->lane);
-    broker_definition_changed(self->lane, own_key(self, broker_table_bucket_of(kind, key), &arena));
+    if (!key.size) return broker_definition_rescan(self->worker);
+    broker_definition_changed(self->worker,
+                              own_key(self, broker_table_bucket_of(kind, key), &arena));
     rt_arena_fini(&arena);
 }
 
-static void claims_list(struct broker_definition_lane *lane) {
-    const struct claims *self = lane->state;
+static void claims_list(struct broker_definition_worker *worker) {
+    const struct claims *self = worker->state;
     const struct broker_table *table = NULL;
     const struct broker_entry *entry;
     struct rt_arena arena = {0};
@@ -79,28 +80,28 @@ static void claims_list(struct broker_definition_lane *lane) {
         broker_tables_get(self->tables, BROKER_TABLE_OWNERS, self->edit.space, &table);
     for (unsigned bucket = 0; !err && bucket < BROKER_SPACE_TABLE_BUCKETS; bucket++) {
         if (broker_table_neighbour(table, bucket, 0, &entry) != RT_ENOTFOUND)
-            broker_definition_found(lane, own_key(self, bucket, &arena));
+            broker_definition_found(worker, own_key(self, bucket, &arena));
     }
     rt_arena_fini(&arena);
-    broker_definition_done(lane, err, NULL);
+    broker_definition_done(worker, err, NULL);
 }
 
 // A value stays when its last claim has ended, since a removal would not be applied.
 static void own_read(struct claims *self) {
-    struct broker_definition_lane *lane = self->lane;
+    struct broker_definition_worker *worker = self->worker;
     json_t *value = json_object();
     const rt_err err = claims_find(self, value);
-    lane->is_copy = definitions_find(definitions_lane_table(lane), definitions_of_owners.name,
-                                     lane->key) != NULL;
-    if (!err && (lane->is_copy || json_object_size(value))) lane->value = json_incref(value);
+    worker->is_copy = definitions_find(definitions_worker_table(worker), definitions_of_owners.name,
+                                       worker->key) != NULL;
+    if (!err && (worker->is_copy || json_object_size(value))) worker->value = json_incref(value);
     json_decref(value);
-    broker_definition_done(lane, err, NULL);
+    broker_definition_done(worker, err, NULL);
 }
 
 // The claims of another cluster read as missing, so they are never sent back.
-static void claims_read(struct broker_definition_lane *lane) {
-    struct claims *self = lane->state;
-    if (!key_parse(self) || !is_own(self)) return broker_definition_done(lane, RT_OK, NULL);
+static void claims_read(struct broker_definition_worker *worker) {
+    struct claims *self = worker->state;
+    if (!key_parse(self) || !is_own(self)) return broker_definition_done(worker, RT_OK, NULL);
     self->is_applying = false;
     broker_tables_sync(self->tables, &self->sync);
 }
@@ -116,7 +117,7 @@ static rt_err claim_merge(struct broker_table_edit *edit, size_t item, json_t **
                           struct rt_why *why) {
     const struct claims *self = rt_container_of(edit, struct claims, edit);
     const json_t *claim =
-        json_object_get(self->lane->value, (const char *)edit->items[item].key.data);
+        json_object_get(self->worker->value, (const char *)edit->items[item].key.data);
     (void)why;
     broker_owner_claim_set(value, self->cluster, json_string_value(json_array_get(claim, 0)),
                            (uint64_t)json_integer_value(json_array_get(claim, 1)));
@@ -130,7 +131,7 @@ static void item_add(struct claims *self, const char *key) {
 
 // A cluster gets its own claims back after a restore. They are only added; its sweeps end them.
 static void differences_store(struct claims *self) {
-    json_t *wanted = self->lane->value, *known = json_object(), *claim;
+    json_t *wanted = self->worker->value, *known = json_object(), *claim;
     const char *key;
     const rt_err err = claims_find(self, known);
     rt_arena_clear(&self->arena);
@@ -147,18 +148,18 @@ static void differences_store(struct claims *self) {
         if (!json_object_get(wanted, key) && !is_own(self)) item_add(self, key);
     }
     json_decref(known);
-    if (err || !self->edit.count) return broker_definition_done(self->lane, err, NULL);
+    if (err || !self->edit.count) return broker_definition_done(self->worker, err, NULL);
     broker_table_edit_start(&self->edit, self->tables);
 }
 
-static void claims_apply(struct broker_definition_lane *lane) {
-    struct claims *self = lane->state;
-    if (!key_parse(self)) return broker_definition_done(lane, RT_EINVAL, "its name is invalid");
+static void claims_apply(struct broker_definition_worker *worker) {
+    struct claims *self = worker->state;
+    if (!key_parse(self)) return broker_definition_done(worker, RT_EINVAL, "its name is invalid");
     self->is_applying = true;
     broker_tables_sync(self->tables, &self->sync);
 }
 
-// THE LANE
+// THE WORKER
 
 // A former keeper may have made a change that this broker's copy still lacks.
 static void on_synced(struct broker_tables_sync *sync) {
@@ -179,30 +180,30 @@ static void on_edited(struct broker_table_edit *edit, rt_err err) {
         err = edit->items[i].err;
         why = edit->items[i].why;
     }
-    broker_definition_done(self->lane, err, why);
+    broker_definition_done(self->worker, err, why);
     if (self->is_closed) claims_free(self);
 }
 
-static void claims_open(struct broker_definition_lane *lane) {
-    struct claims *self = lane->state = RT_NEW(struct claims);
-    self->lane = lane;
-    self->tables = broker_service_tables(lane->service);
+static void claims_open(struct broker_definition_worker *worker) {
+    struct claims *self = worker->state = RT_NEW(struct claims);
+    self->worker = worker;
+    self->tables = broker_service_tables(worker->service);
     self->watch.changed = on_changed;
     self->sync.done = on_synced;
     self->edit = (struct broker_table_edit){.kind = BROKER_TABLE_OWNERS,
-                                            .space = rt_bytes_of(lane->space),
+                                            .space = rt_bytes_of(worker->space),
                                             .arena = &self->arena,
                                             .merge = claim_merge,
                                             .done = on_edited};
     broker_tables_watch(self->tables, &self->watch);
 }
 
-static void claims_close(struct broker_definition_lane *lane) {
-    struct claims *self = lane->state;
+static void claims_close(struct broker_definition_worker *worker) {
+    struct claims *self = worker->state;
     self->is_closed = true;
     broker_tables_unwatch(&self->watch);
     if (self->edit.editor) return broker_table_edit_cancel(&self->edit);
-    if (broker_tables_sync_cancel(&self->sync)) broker_definition_done(lane, RT_ECANCELED, NULL);
+    if (broker_tables_sync_cancel(&self->sync)) broker_definition_done(worker, RT_ECANCELED, NULL);
     claims_free(self);
 }
 

@@ -4,7 +4,7 @@
 
 struct comparison {
     struct broker_definition *record;
-    const struct definition_sight *sight;
+    const struct definition_view *view;
     int64_t local;    // the digest
     bool is_fresh;    // this subject has never been read
     bool is_changed;  // by a user of this cluster
@@ -12,12 +12,12 @@ struct comparison {
 };
 
 static enum definition_step publish(const struct comparison *c, enum broker_definition_form form) {
-    const struct definition_sight *sight = c->sight;
+    const struct definition_view *view = c->view;
     bool is_change = form == BROKER_DEFINITION_SET || form == BROKER_DEFINITION_REMOVED;
-    if (!sight->publishes) return DEFINITION_REST;
-    broker_definition_change(c->record, form, sight->value, sight->cluster, sight->now_ms);
+    if (!view->publishes) return DEFINITION_REST;
+    broker_definition_change(c->record, form, view->value, view->cluster, view->now_ms);
     c->record->here.is_shared |= is_change;
-    if (sight->may_be_old) c->record->local_ms = 0;
+    if (view->may_be_old) c->record->local_ms = 0;
     return DEFINITION_REST;
 }
 
@@ -38,7 +38,7 @@ static enum definition_step keep_own(const struct comparison *c) {
 // loses the subject says so, and a cluster that still has it answers with its value.
 static enum definition_step subject_miss(const struct comparison *c) {
     struct broker_definition *record = c->record;
-    bool has_lost = record->here.base && !record->here.is_pending && c->sight->publishes;
+    bool has_lost = record->here.base && !record->here.is_pending && c->view->publishes;
     record->here = (struct broker_definition_here){0};
     if (!record->value) return DEFINITION_REST;
     if (has_lost) return publish(c, BROKER_DEFINITION_MISSING);
@@ -52,8 +52,8 @@ static enum definition_step agree(const struct comparison *c) {
     struct broker_definition *record = c->record;
     record->here.is_shared |= c->has_arrived || record->here.is_own;
     record->here.is_own = false;
-    if (c->sight->is_explicit && record->form == BROKER_DEFINITION_FOUND &&
-        strcmp(record->origin, c->sight->cluster) == 0)
+    if (c->view->is_explicit && record->form == BROKER_DEFINITION_FOUND &&
+        strcmp(record->origin, c->view->cluster) == 0)
         return publish(c, BROKER_DEFINITION_SET);
     return DEFINITION_REST;
 }
@@ -62,10 +62,10 @@ static enum definition_step agree(const struct comparison *c) {
 // A change may overtake the first comparison, which would have found the values equal.
 static bool follows(const struct comparison *c) {
     const struct broker_definition *record = c->record;
-    for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX && c->sight->is_recent; i++) {
+    for (size_t i = 0; i < BROKER_DEFINITION_FORMER_MAX && c->view->is_recent; i++) {
         if (record->former[i] == c->local) return true;
     }
-    return record->here.is_shared || c->sight->is_copy || c->sight->overwrites || !record->first ||
+    return record->here.is_shared || c->view->is_copy || c->view->overwrites || !record->first ||
            record->first == c->local;
 }
 
@@ -79,30 +79,30 @@ static enum definition_step removal_take_back(const struct comparison *c) {
 // There is a local value, and the record is missing or a tombstone.
 static enum definition_step value_announce(const struct comparison *c) {
     enum broker_definition_form form = c->record->form;
-    if (c->has_arrived && form == BROKER_DEFINITION_REMOVED && c->sight->is_late)
+    if (c->has_arrived && form == BROKER_DEFINITION_REMOVED && c->view->is_late)
         return removal_take_back(c);
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED)
         return follows(c) ? apply(c) : keep_own(c);
     if (c->has_arrived && form == BROKER_DEFINITION_ENDED) return DEFINITION_REST;
-    if (c->is_fresh ? c->sight->is_copy : !c->has_arrived) return DEFINITION_REST;
+    if (c->is_fresh ? c->view->is_copy : !c->has_arrived) return DEFINITION_REST;
     return publish(c, BROKER_DEFINITION_FOUND);
 }
 
 // The local value and that of the record differ. A subject that was created here, or whose value
 // was only found elsewhere, may be another one than the record means.
 static enum definition_step values_reconcile(const struct comparison *c) {
-    bool is_found = c->record->form == BROKER_DEFINITION_FOUND && c->sight->made_ms;
-    if (is_found || !c->has_arrived) return c->sight->is_copy ? DEFINITION_REST : keep_own(c);
+    bool is_found = c->record->form == BROKER_DEFINITION_FOUND && c->view->made_ms;
+    if (is_found || !c->has_arrived) return c->view->is_copy ? DEFINITION_REST : keep_own(c);
     return follows(c) ? apply(c) : keep_own(c);
 }
 
 static enum definition_step difference_settle(const struct comparison *c) {
-    const struct definition_sight *sight = c->sight;
-    if (c->record->here.is_own) return sight->value ? DEFINITION_REST : apply(c);
-    if (c->is_changed && !sight->publishes) return keep_own(c);
+    const struct definition_view *view = c->view;
+    if (c->record->here.is_own) return view->value ? DEFINITION_REST : apply(c);
+    if (c->is_changed && !view->publishes) return keep_own(c);
     if (c->is_changed)
-        return publish(c, sight->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
-    if (!sight->value) return apply(c);
+        return publish(c, view->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
+    if (!view->value) return apply(c);
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 
@@ -110,29 +110,29 @@ static enum definition_step difference_settle(const struct comparison *c) {
 static bool translation_rests(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     if (here->next) here->base = c->local;
-    if (c->sight->is_applied)
+    if (c->view->is_applied)
         *here = (struct broker_definition_here){
             .base = c->local, .made_ms = here->made_ms, .is_shared = true};
     return !here->is_pending && here->base == c->local;
 }
 
 enum definition_step definition_settle(struct broker_definition *record,
-                                       const struct definition_sight *sight) {
+                                       const struct definition_view *view) {
     struct broker_definition_here *here = &record->here;
     struct comparison c = {.record = record,
-                           .sight = sight,
-                           .local = broker_definition_digest(sight->value),
-                           .is_fresh = !here->base || here->made_ms != sight->made_ms,
+                           .view = view,
+                           .local = broker_definition_digest(view->value),
+                           .is_fresh = !here->base || here->made_ms != view->made_ms,
                            .has_arrived = here->is_pending};
-    if (sight->lacks_subject) return subject_miss(&c);
+    if (view->lacks_subject) return subject_miss(&c);
     // A copy of the metadata to other servers gives every subject a new time.
     if (record->value && c.local == here->base) {
-        here->made_ms = sight->made_ms;
+        here->made_ms = view->made_ms;
         c.is_fresh = false;
     }
-    if (sight->is_translated && !c.is_fresh && translation_rests(&c)) return DEFINITION_REST;
-    if (c.is_fresh) *here = (struct broker_definition_here){.made_ms = sight->made_ms};
-    c.is_changed = c.is_fresh ? sight->is_explicit && sight->value
+    if (view->is_translated && !c.is_fresh && translation_rests(&c)) return DEFINITION_REST;
+    if (c.is_fresh) *here = (struct broker_definition_here){.made_ms = view->made_ms};
+    c.is_changed = c.is_fresh ? view->is_explicit && view->value
                               : c.local != here->base && c.local != here->next;
     here->is_shared |= c.local == here->next;
     here->base = c.local;

@@ -5,7 +5,7 @@
 #include "broker/records/definition.h"
 
 // The result of a kind's `read`, and the circumstances.
-struct definition_sight {
+struct definition_view {
     json_t *value;
     int64_t made_ms;  // 0: the kind has no subjects
     bool lacks_subject, is_copy;
@@ -30,7 +30,7 @@ enum definition_step {
 // Changes `record`, which has only its kind and key if none is stored. Unless its version stays 0,
 // the caller stores it.
 enum definition_step definition_settle(struct broker_definition *record,
-                                       const struct definition_sight *sight);
+                                       const struct definition_view *view);
 // Whether the local value is another one than the record's, and will stay so.
 bool definition_is_in_conflict(const struct broker_definition *record);
 

@@ -81,14 +81,14 @@ static void note_take(struct definitions_space *self, const struct definitions_e
     const char *key = json_string_value(json_object_get(entry->json, "key"));
     if (strncmp(entry->name, DEFINITIONS_NOTE_PREFIX, strlen(DEFINITIONS_NOTE_PREFIX)) != 0) return;
     if (kind && key)
-        definitions_lanes_note(self, kind, key,
-                               json_is_true(json_object_get(entry->json, "explicit")));
+        definitions_workers_note(self, kind, key,
+                                 json_is_true(json_object_get(entry->json, "explicit")));
 }
 
-// The notes stay until the lanes have read their keys, so that the next keeper finds unfinished
+// The notes stay until the workers have read their keys, so that the next keeper finds unfinished
 // work.
 static void notes_delete(struct definitions_space *self) {
-    if (!self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
+    if (!self->table.note_count || self->is_writing || !definitions_workers_are_idle(self)) return;
     struct definitions_write *write = definitions_write_new(&self->table);
     size_t count = 0;
     for (struct definitions_entry *at = self->table.entries; at; at = at->hh.next) {
@@ -104,7 +104,7 @@ static void notes_delete(struct definitions_space *self) {
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
                             bool is_explicit) {
     char name[BROKER_DEFINITION_NAME_SIZE];
-    if (self->is_keeper) return definitions_lanes_note(self, kind, key, is_explicit);
+    if (self->is_keeper) return definitions_workers_note(self, kind, key, is_explicit);
     json_t *note = json_pack("{ss ss sb}", "kind", kind, "key", key, "explicit", is_explicit);
     if (!note) return;  // the key is no UTF-8
     struct definitions_write *write = definitions_write_new(&self->table);
@@ -119,7 +119,7 @@ void definitions_space_note(struct definitions_space *self, const char *kind, co
 static void role_take(struct definitions_space *self, bool is_keeper) {
     bool is_new = is_keeper && !self->is_keeper;
     self->is_keeper = is_keeper;
-    definitions_lanes_review(self);
+    definitions_workers_review(self);
     definitions_peers_review(self);
     for (struct definitions_entry *at = self->table.entries; is_new && at; at = at->hh.next)
         note_take(self, at);
@@ -141,7 +141,7 @@ static void on_entry(struct definitions_table *table, const struct definitions_e
     const struct broker_definition *record = &entry->record;
     if (!record->version) return note_take(self, entry);
     if (is_new && record->here.is_pending)
-        definitions_lanes_note(self, record->kind, record->key, false);
+        definitions_workers_note(self, record->kind, record->key, false);
     if (is_new && strcmp(record->origin, definitions_cluster(self)) == 0)
         definitions_peers_send(self, entry->name);
 }
@@ -167,7 +167,7 @@ static void on_tick(struct rt_timer *timer) {
     review_soon(self);
     if (!self->is_keeper || now_ns - self->scanned_ns < SCAN_MS * RT_NS_PER_MS) return;
     self->scanned_ns = now_ns;
-    definitions_lanes_rescan(self);
+    definitions_workers_rescan(self);
     tombstones_drop(self);
 }
 
@@ -183,7 +183,7 @@ static struct definitions_space *space_open(struct broker_definitions *all, cons
     self->token = (int64_t)(rt_random_u64(rt_loop_random(loop)) >> 1 | 1);
     self->scanned_ns = rt_loop_now(loop);
     self->table.changed = on_entry;
-    rt_list_init(&self->lanes);
+    rt_list_init(&self->workers);
     rt_list_init(&self->peers);
     rt_flush_init(&self->review, on_review, "definitions.review");
     rt_timer_init(&self->tick, loop, on_tick, "definitions.tick");
@@ -197,7 +197,7 @@ void definitions_space_set(struct broker_definitions *all, const char *name, jso
                            int64_t changed_ms) {
     struct definitions_space *self = definitions_space_find(all, rt_bytes_of(name));
     if (!self) self = space_open(all, name);
-    if (!json_equal(self->clusters, clusters)) definitions_lanes_rescan(self);
+    if (!json_equal(self->clusters, clusters)) definitions_workers_rescan(self);
     self->changed_ms = changed_ms;
     json_array_clear(self->clusters);
     json_array_extend(self->clusters, clusters);

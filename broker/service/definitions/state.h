@@ -72,7 +72,7 @@ struct definitions_space {
     bool is_keeper;
     bool is_writing;  // the lock, or the deletion of notes
     uint64_t scanned_ns;
-    struct rt_list lanes, peers;  // of the keeper
+    struct rt_list workers, peers;  // of the keeper
     char name[];
 };
 
@@ -105,24 +105,24 @@ void definitions_write_record(struct definitions_write *write,
 void definitions_write_start(struct definitions_write *write, definitions_written_fn *done,
                              void *owner);
 
-// lanes.c
+// workers.c
 
-const struct definitions_table *definitions_lane_table(struct broker_definition_lane *lane);
+const struct definitions_table *definitions_worker_table(struct broker_definition_worker *worker);
 // The value that `read` is about to give is older than the record that waits, even if it is new
 // here, and so is no change of this cluster.
-void definitions_lane_yield(struct broker_definition_lane *lane);
-// Whether the keeper has a lane for the kind.
+void definitions_worker_yield(struct broker_definition_worker *worker);
+// Whether the keeper has a worker for the kind.
 bool definitions_kind_runs(const struct definitions_space *space,
                            const struct broker_definition_kind *kind);
-// Opens and closes lanes, so that a keeper has one for each kind that travels.
-void definitions_lanes_review(struct definitions_space *space);
-void definitions_lanes_rescan(struct definitions_space *space);
-void definitions_lanes_note(struct definitions_space *space, const char *kind, const char *key,
-                            bool is_explicit);
-// Whether every change that the lanes have heard of has been tried.
-bool definitions_lanes_are_idle(const struct definitions_space *space);
-void definitions_lanes_tell(const struct definitions_space *space,
-                            struct broker_gap_report *report);
+// Opens and closes workers, so that a keeper has one for each kind that travels.
+void definitions_workers_review(struct definitions_space *space);
+void definitions_workers_rescan(struct definitions_space *space);
+void definitions_workers_note(struct definitions_space *space, const char *kind, const char *key,
+                              bool is_explicit);
+// Whether every change that the workers have heard of has been tried.
+bool definitions_workers_are_idle(const struct definitions_space *space);
+void definitions_workers_tell(const struct definitions_space *space,
+                              struct broker_gap_report *report);
 
 // peers.c
 

@@ -11,21 +11,21 @@ static void on_refused(struct broker_steps *steps, enum broker_manage_error erro
     subject_end(rt_container_of(steps, struct subject, steps), RT_EFAILED, why);
 }
 
-struct subject *subject_new(struct broker_definition_lane *lane) {
-    struct subject *self = lane->state = RT_NEW(struct subject);
-    self->lane = lane;
-    self->steps = (struct broker_steps){.service = lane->service,
+struct subject *subject_new(struct broker_definition_worker *worker) {
+    struct subject *self = worker->state = RT_NEW(struct subject);
+    self->worker = worker;
+    self->steps = (struct broker_steps){.service = worker->service,
                                         .arena = &self->arena,
                                         .is_stopping = &self->is_canceled,
                                         .refused = on_refused};
-    broker_principal_init(&self->principal, lane->service, NULL);
+    broker_principal_init(&self->principal, worker->service, NULL);
     broker_principal_assume_broker(&self->principal);
     return self;
 }
 
 void subject_end(struct subject *self, rt_err err, const char *why) {
-    self->lane->state = NULL;
-    broker_definition_done(self->lane, err, why);
+    self->worker->state = NULL;
+    broker_definition_done(self->worker, err, why);
     broker_manage_fini(&self->request);
     broker_principal_fini(&self->principal);
     json_decref(self->record.properties);
@@ -35,8 +35,8 @@ void subject_end(struct subject *self, rt_err err, const char *why) {
     rt_free(self);
 }
 
-void subject_cancel(struct broker_definition_lane *lane) {
-    struct subject *self = lane->state;
+void subject_cancel(struct broker_definition_worker *worker) {
+    struct subject *self = worker->state;
     if (!self) return;
     self->is_canceled = true;
     broker_steps_cancel(&self->steps);
@@ -82,13 +82,13 @@ static void on_wholes(struct broker_wholes_query *query, rt_err err, const struc
 void subject_list(struct subject *self, subject_fn *next) {
     self->next = next;
     self->wholes.done = on_wholes;
-    broker_survey_wholes(self->lane->service, self->lane->space, &self->wholes);
+    broker_survey_wholes(self->worker->service, self->worker->space, &self->wholes);
 }
 
 // READING: the record, then the list of clusters in the topic's local or else global policies
 
 bool subject_name(struct subject *self, struct rt_bytes local) {
-    const char *full = rt_arena_print(&self->arena, "persistent://%s/%.*s", self->lane->space,
+    const char *full = rt_arena_print(&self->arena, "persistent://%s/%.*s", self->worker->space,
                                       (int)local.size, (const char *)local.data);
     return !broker_name_parse(rt_bytes_of(full), &self->name) &&
            rt_bytes_equal(self->name.local, local) && self->name.partition < 0 &&
@@ -102,7 +102,7 @@ static void on_policies(struct broker_manage_request *request) {
     const json_t *listed = json_object_get(request->result.value, "replicationClusters");
     if (request->result.error) return subject_end(self, RT_EFAILED, request->result.why);
     if (!json_array_size(listed) && !request->is_global) return policies_read(self, true);
-    self->is_apart = !broker_definition_list_covers(listed, self->lane->clusters);
+    self->is_apart = !broker_definition_list_covers(listed, self->worker->clusters);
     self->next(self);
 }
 
@@ -129,5 +129,5 @@ static void on_record(struct broker_record_watch *watch, rt_err err,
 void subject_read(struct subject *self, subject_fn *next) {
     self->next = next;
     self->watch.read = on_record;
-    broker_record_watch_start(&self->watch, self->lane->service, &self->name);
+    broker_record_watch_start(&self->watch, self->worker->service, &self->name);
 }

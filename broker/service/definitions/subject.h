@@ -13,9 +13,9 @@
 struct subject;
 typedef void subject_fn(struct subject *self);
 
-// It is the lane's state from subject_new to subject_end.
+// It is the worker's state from subject_new to subject_end.
 struct subject {
-    struct broker_definition_lane *lane;
+    struct broker_definition_worker *worker;
     struct rt_arena arena;
     bool is_canceled, applies;
 
@@ -40,9 +40,9 @@ struct subject {
     struct broker_principal principal;
 };
 
-struct subject *subject_new(struct broker_definition_lane *lane);
+struct subject *subject_new(struct broker_definition_worker *worker);
 void subject_end(struct subject *self, rt_err err, const char *why);  // ends the operation
-void subject_cancel(struct broker_definition_lane *lane);             // the `close` of such kinds
+void subject_cancel(struct broker_definition_worker *worker);         // the `close` of such kinds
 
 // These call `next`, or end the operation with an error.
 

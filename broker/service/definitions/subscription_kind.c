@@ -28,7 +28,7 @@ static const char *encoded(struct subject *self, struct rt_bytes text) {
 }
 
 static const char *log_path(struct subject *self, bool is_partitioned) {
-    return rt_arena_print(&self->arena, "/managed-ledgers/%s/persistent/%s%s", self->lane->space,
+    return rt_arena_print(&self->arena, "/managed-ledgers/%s/persistent/%s%s", self->worker->space,
                           encoded(self, self->name.local), is_partitioned ? "-partition-0" : "");
 }
 
@@ -62,8 +62,8 @@ static void on_listed_cursor(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND) return subject_end(self, err, NULL);
     if (!err && has_setting(steps->record.data))
         broker_definition_found(
-            self->lane, rt_arena_print(&self->arena, "%.*s/%s", (int)self->name.local.size,
-                                       (const char *)self->name.local.data, last_cursor(self)));
+            self->worker, rt_arena_print(&self->arena, "%.*s/%s", (int)self->name.local.size,
+                                         (const char *)self->name.local.data, last_cursor(self)));
     json_array_remove(self->scratch, json_array_size(self->scratch) - 1);
     next_cursor_read(self);
 }
@@ -102,19 +102,19 @@ static void next_topic_list(struct subject *self) {
     subject_end(self, RT_OK, NULL);
 }
 
-static void subscriptions_list(struct broker_definition_lane *lane) {
-    subject_list(subject_new(lane), next_topic_list);
+static void subscriptions_list(struct broker_definition_worker *worker) {
+    subject_list(subject_new(worker), next_topic_list);
 }
 
 // REQUESTS
 
 static struct rt_bytes subscription_of(const struct subject *self) {
-    return rt_bytes_of(strchr(self->lane->key, '/') + 1);
+    return rt_bytes_of(strchr(self->worker->key, '/') + 1);
 }
 
 static void ask(struct subject *self, const char *method, const char *rest, const json_t *body,
                 void (*done)(struct broker_peer_request *request)) {
-    const struct broker_management *management = self->lane->service->management;
+    const struct broker_management *management = self->worker->service->management;
     struct rt_buf text = {0};
     if (self->is_canceled) return subject_end(self, RT_ECANCELED, NULL);
     if (!management->own_urls.web) return subject_end(self, RT_EAGAIN, "the broker is starting");
@@ -125,12 +125,12 @@ static void ask(struct subject *self, const char *method, const char *rest, cons
         .url = broker_peer_url(&management->peers, &management->own_urls),
         .path =
             rt_arena_print(&self->arena, "/admin/v2/persistent/%s/%s/subscription/%s/%s",
-                           self->lane->space, encoded(self, self->name.local),
+                           self->worker->space, encoded(self, self->name.local),
                            encoded(self, rt_bytes_of(encoded(self, subscription_of(self)))), rest),
         .request_body = rt_arena_copy(&self->arena, rt_buf_bytes(&text))};
     rt_buf_fini(&text);
     self->is_asking = true;
-    broker_peer_request_send(&self->http, &management->peers, self->lane->service->loop,
+    broker_peer_request_send(&self->http, &management->peers, self->worker->service->loop,
                              &self->arena);
 }
 
@@ -169,7 +169,7 @@ static void on_set(struct broker_peer_request *request) {
 }
 
 static void settings_set(struct subject *self) {
-    json_t *wanted = self->lane->value, *settings = settings_of(wanted);
+    json_t *wanted = self->worker->value, *settings = settings_of(wanted);
     bool is_valid = !wanted || json_equal(settings, wanted);
     json_decref(settings);
     if (!is_valid) return subject_end(self, RT_EINVAL, "the value is no set of settings");
@@ -184,7 +184,7 @@ static void on_properties(struct broker_peer_request *request) {
     if (!self) return;
     if (!json_is_object(self->scratch)) return subject_end(self, RT_EPROTO, NULL);
     if (self->applies) return settings_set(self);
-    self->lane->value = settings_of(self->scratch);
+    self->worker->value = settings_of(self->scratch);
     subject_end(self, RT_OK, NULL);
 }
 
@@ -204,7 +204,7 @@ static void on_status(struct broker_peer_request *request) {
 static void on_cursor(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err) return subject_end(self, err, NULL);
-    self->lane->made_ms = steps->record.made_ms;
+    self->worker->made_ms = steps->record.made_ms;
     // A subscription is reported before the other cluster has it, but takes no settings of a
     // separate one.
     ask(self, "GET",
@@ -220,21 +220,22 @@ static void cursor_read(struct subject *self) {
         broker_steps_read(&self->steps, on_cursor);
 }
 
-static void subscription_find(struct broker_definition_lane *lane, bool applies) {
-    struct subject *self = subject_new(lane);
-    const char *slash = strchr(lane->key, '/');
+static void subscription_find(struct broker_definition_worker *worker, bool applies) {
+    struct subject *self = subject_new(worker);
+    const char *slash = strchr(worker->key, '/');
     self->applies = applies;
-    if (slash && slash[1] && subject_name(self, RT_BYTES(lane->key, (size_t)(slash - lane->key))))
+    if (slash && slash[1] &&
+        subject_name(self, RT_BYTES(worker->key, (size_t)(slash - worker->key))))
         return subject_read(self, cursor_read);
     subject_end(self, RT_ENOTFOUND, NULL);
 }
 
-static void settings_read(struct broker_definition_lane *lane) {
-    subscription_find(lane, false);
+static void settings_read(struct broker_definition_worker *worker) {
+    subscription_find(worker, false);
 }
 
-static void settings_apply(struct broker_definition_lane *lane) {
-    subscription_find(lane, true);
+static void settings_apply(struct broker_definition_worker *worker) {
+    subscription_find(worker, true);
 }
 
 const struct broker_definition_kind definitions_of_subscriptions = {.name =

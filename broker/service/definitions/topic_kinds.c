@@ -6,9 +6,9 @@
 #include "broker/service/definitions/state.h"
 #include "broker/service/definitions/subject.h"
 
-static void topic_read(struct broker_definition_lane *lane, subject_fn *next) {
-    struct subject *self = subject_new(lane);
-    if (subject_name(self, rt_bytes_of(lane->key))) return subject_read(self, next);
+static void topic_read(struct broker_definition_worker *worker, subject_fn *next) {
+    struct subject *self = subject_new(worker);
+    if (subject_name(self, rt_bytes_of(worker->key))) return subject_read(self, next);
     subject_end(self, RT_ENOTFOUND, NULL);
 }
 
@@ -23,38 +23,38 @@ static void on_managed(struct subject *self) {
 // A configuration store of several clusters has one record of a partitioned topic for all of them.
 static bool has_own_configs(const struct subject *self) {
     return self->exists && !self->is_apart &&
-           !(self->record.partitions && self->lane->service->config->locations.shared);
+           !(self->record.partitions && self->worker->service->config->locations.shared);
 }
 
 static void on_listed(struct subject *self) {
     for (size_t i = 0; i < json_array_size(self->names); i++)
-        broker_definition_found(self->lane, json_string_value(json_array_get(self->names, i)));
+        broker_definition_found(self->worker, json_string_value(json_array_get(self->names, i)));
     subject_end(self, RT_OK, NULL);
 }
 
-static void topics_list(struct broker_definition_lane *lane) {
-    subject_list(subject_new(lane), on_listed);
+static void topics_list(struct broker_definition_worker *worker) {
+    subject_list(subject_new(worker), on_listed);
 }
 
 static void configs_report(struct subject *self) {
-    struct broker_definition_lane *lane = self->lane;
+    struct broker_definition_worker *worker = self->worker;
     if (!has_own_configs(self)) return subject_end(self, RT_ENOTFOUND, NULL);
-    lane->value = broker_topic_shared_properties(self->record.properties);
-    lane->made_ms = self->record.made_ms;
-    lane->is_copy = json_object_get(self->record.properties, BROKER_TOPIC_COPY_OF) != NULL;
+    worker->value = broker_topic_shared_properties(self->record.properties);
+    worker->made_ms = self->record.made_ms;
+    worker->is_copy = json_object_get(self->record.properties, BROKER_TOPIC_COPY_OF) != NULL;
     subject_end(self, RT_OK, NULL);
 }
 
-static void configs_read(struct broker_definition_lane *lane) {
-    topic_read(lane, configs_report);
+static void configs_read(struct broker_definition_worker *worker) {
+    topic_read(worker, configs_report);
 }
 
 static void configs_set(struct subject *self) {
-    json_t *wanted = broker_topic_shared_properties(self->lane->value), *value;
+    json_t *wanted = broker_topic_shared_properties(self->worker->value), *value;
     const char *key;
     self->scratch = wanted;
     if (!has_own_configs(self)) return subject_end(self, RT_ENOTFOUND, NULL);
-    if (!json_equal(wanted, self->lane->value))
+    if (!json_equal(wanted, self->worker->value))
         return subject_end(self, RT_EINVAL, "the value is no set of configs");
     json_t *changes = broker_topic_shared_properties(self->record.properties);
     json_object_foreach(changes, key, value) json_object_set_new(changes, key, json_null());
@@ -65,8 +65,8 @@ static void configs_set(struct subject *self) {
     subject_manage(self, request, on_managed);
 }
 
-static void configs_apply(struct broker_definition_lane *lane) {
-    topic_read(lane, configs_set);
+static void configs_apply(struct broker_definition_worker *worker) {
+    topic_read(worker, configs_set);
 }
 
 const struct broker_definition_kind definitions_of_topics = {.name = BROKER_KIND_TOPICS,
@@ -92,12 +92,12 @@ static void on_deleted(struct subject *self) {
 
 // The topic is replicated again, unless its messages could then go to a successor.
 static void deletion_decline(struct subject *self) {
-    struct broker_definition_lane *lane = self->lane;
+    struct broker_definition_worker *worker = self->worker;
     const struct broker_definition *configs =
-        definitions_find(definitions_lane_table(lane), BROKER_KIND_TOPICS, lane->key);
-    lane->takes_back = !configs || !configs->value;
+        definitions_find(definitions_worker_table(worker), BROKER_KIND_TOPICS, worker->key);
+    worker->takes_back = !configs || !configs->value;
     subject_end(
-        self, lane->takes_back ? RT_OK : RT_EREFUSED,
+        self, worker->takes_back ? RT_OK : RT_EREFUSED,
         "another cluster has deleted it before this one shared that or was adopted, and may have "
         "created it again; save its messages, and delete it here with 'geminga admin topics'");
 }
@@ -105,24 +105,24 @@ static void deletion_decline(struct subject *self) {
 // A partitioned topic whose deletion was interrupted reads as missing. The request compares the
 // identity again when it marks the record.
 static void topic_delete(struct subject *self) {
-    const char *cluster = broker_service_cluster(self->lane->service);
+    const char *cluster = broker_service_cluster(self->worker->service);
     self->scratch = broker_topic_identity(self->record.properties, self->record.made_ms, cluster);
     if (self->exists &&
-        (self->is_apart || !broker_deletion_covers(self->lane->value, self->scratch)))
+        (self->is_apart || !broker_deletion_covers(self->worker->value, self->scratch)))
         return subject_end(self, RT_OK, NULL);
     if (self->is_canceled) return subject_end(self, RT_ECANCELED, NULL);
-    if (self->exists && broker_definition_state(self->lane, self->lane->key).is_late)
+    if (self->exists && broker_definition_state(self->worker, self->worker->key).is_late)
         return deletion_decline(self);
     bool is_plain = self->exists && !self->record.partitions;
     const struct broker_manage_request request = {
         .action = is_plain ? BROKER_MANAGE_DELETE_PLAIN : BROKER_MANAGE_DELETE_PARTITIONED,
-        .value = json_deep_copy(self->lane->value),
+        .value = json_deep_copy(self->worker->value),
         .is_forced = true};
     subject_manage(self, request, on_deleted);
 }
 
-static void deletion_apply(struct broker_definition_lane *lane) {
-    topic_read(lane, topic_delete);
+static void deletion_apply(struct broker_definition_worker *worker) {
+    topic_read(worker, topic_delete);
 }
 
 static bool has_messages(const char *key) {

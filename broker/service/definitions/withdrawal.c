@@ -6,7 +6,7 @@
 #include "broker/service/definitions/state.h"
 #include "broker/service/manage/management.h"
 
-static bool has_lane(const struct definitions_space *space, const char *kind) {
+static bool has_worker(const struct definitions_space *space, const char *kind) {
     for (size_t i = 0; i < space->all->kind_count; i++) {
         const struct broker_definition_kind *row = space->all->kinds[i].kind;
         if (strcmp(row->name, kind) == 0) return definitions_kind_runs(space, row);
@@ -37,7 +37,7 @@ rt_err definitions_withdraw(struct broker_service *service,
     if (!space->table.is_loaded || !space->regions.region.is_known) return RT_EAGAIN;
     const struct broker_definition *stored =
         definitions_find(&space->table, withdrawal->kind, withdrawal->key);
-    if (!stored || !has_lane(space, withdrawal->kind)) return RT_OK;
+    if (!stored || !has_worker(space, withdrawal->kind)) return RT_OK;
     if (stored->here.is_pending) return RT_EAGAIN;
     if (!stored->value || stored->digest == broker_definition_digest(withdrawal->rest))
         return RT_OK;

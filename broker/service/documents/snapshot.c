@@ -56,9 +56,10 @@ bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot
 
 rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
                                          struct broker_role_names names,
-                                         const struct broker_standing *standing, rt_err err) {
+                                         const struct broker_access_cache *access_cache,
+                                         rt_err err) {
     if (!err || broker_document_snapshot_is_superuser(snapshot, names)) return RT_OK;
-    if (!snapshot->service || !standing) return err;
+    if (!snapshot->service || !access_cache) return err;
     for (struct rt_bytes role; broker_role_names_next(&names, &role);) {
         const struct broker_user *user;
         rt_err found =
@@ -81,24 +82,24 @@ static struct broker_access_request request_of(const struct broker_document_snap
                                           .question = access->question};
 }
 
-// The standing keeps the rules of a client's only role in the snapshot's own namespace.
+// The access cache keeps the rules of a client's only role in the snapshot's own namespace.
 static enum broker_verdict role_ask(const struct broker_document_snapshot *snapshot,
                                     struct rt_bytes role, bool is_only_role,
-                                    struct broker_standing *standing,
+                                    struct broker_access_cache *access_cache,
                                     const struct broker_access *access) {
     const struct rt_bytes space = broker_access_space(access);
     const uint64_t generation = broker_rules_generation(snapshot->service);
     const bool is_kept = is_only_role && rt_bytes_equal(space, snapshot->space);
-    struct broker_subject subject = standing->subject;
-    if (!is_kept || !generation || standing->generation != generation) {
+    struct broker_subject subject = access_cache->subject;
+    if (!is_kept || !generation || access_cache->generation != generation) {
         if (broker_rules_subject(snapshot->service, space, role, &subject))
             return BROKER_RULES_UNKNOWN;
-        if (is_kept) standing->subject = subject;
-        if (is_kept) standing->generation = generation;
+        if (is_kept) access_cache->subject = subject;
+        if (is_kept) access_cache->generation = generation;
     }
     if (subject.role.size) subject.role = role;  // the kept text may have moved
-    subject.host = standing->host;
-    subject.takes_any_host = standing->is_absent;
+    subject.host = access_cache->host;
+    subject.takes_any_host = access_cache->is_absent;
     const struct broker_access_request request = request_of(snapshot, access);
     const struct broker_authority by = broker_auth_authority(snapshot->service->auth);
     struct broker_ruling ruling = broker_origins_ruling(&by, role, &subject, &request);
@@ -107,25 +108,25 @@ static enum broker_verdict role_ask(const struct broker_document_snapshot *snaps
         ruling = broker_rules_ask(&subject, &request);
     }
     if (ruling.verdict == BROKER_RULES_DENY ||
-        (!standing->ruling.rule && !access->asks_only_denials))
-        standing->ruling = ruling;
+        (!access_cache->ruling.rule && !access->asks_only_denials))
+        access_cache->ruling = ruling;
     return ruling.verdict;
 }
 
 enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
                                                  struct broker_role_names names,
-                                                 struct broker_standing *standing,
+                                                 struct broker_access_cache *access_cache,
                                                  const struct broker_access *access) {
     static const int weights[] = {[BROKER_RULES_OMIT] = 0,
                                   [BROKER_RULES_SILENT] = 1,
                                   [BROKER_RULES_ALLOW] = 2,
                                   [BROKER_RULES_UNKNOWN] = 3,
                                   [BROKER_RULES_DENY] = 4};
-    if (!snapshot->service || !standing) return BROKER_RULES_SILENT;
-    if (!names.list.size) return role_ask(snapshot, names.role, true, standing, access);
+    if (!snapshot->service || !access_cache) return BROKER_RULES_SILENT;
+    if (!names.list.size) return role_ask(snapshot, names.role, true, access_cache, access);
     enum broker_verdict verdict = BROKER_RULES_OMIT;
     for (struct rt_bytes role; broker_role_names_next(&names, &role);) {
-        const enum broker_verdict next = role_ask(snapshot, role, false, standing, access);
+        const enum broker_verdict next = role_ask(snapshot, role, false, access_cache, access);
         if (weights[next] > weights[verdict]) verdict = next;
     }
     return verdict;
@@ -139,24 +140,25 @@ uint64_t broker_stored_password_id(const struct broker_auth *auth,
     return broker_known_password_is_in_file(users, rt_bytes_of(identity->role), id) ? 0 : id;
 }
 
-rt_err broker_standing_check_login(const struct broker_service *service,
-                                   struct broker_standing *standing, struct rt_bytes role) {
-    if (!standing->password_id) return RT_OK;
+rt_err broker_access_cache_check_login(const struct broker_service *service,
+                                       struct broker_access_cache *access_cache,
+                                       struct rt_bytes role) {
+    if (!access_cache->password_id) return RT_OK;
     const uint64_t generation = broker_rules_generation(service);
-    if (standing->login_generation == generation) return RT_OK;
+    if (access_cache->login_generation == generation) return RT_OK;
     const struct broker_user *user;
     rt_err err = broker_user_find(broker_service_tables(service), role, &user, NULL);
     if (err) return err == RT_ENOTFOUND ? err : RT_OK;
-    if (user->password_id != standing->password_id)
+    if (user->password_id != access_cache->password_id)
         return user->password_id ? RT_EACCESS : RT_ENOTFOUND;
-    standing->login_generation = generation;
+    access_cache->login_generation = generation;
     return RT_OK;
 }
 
-void broker_standing_audit(const struct broker_service *service,
-                           const struct broker_standing *standing, struct rt_bytes role,
-                           struct rt_bytes space, struct broker_audit_event event) {
-    const struct broker_ruling *denial = &standing->ruling;
+void broker_access_cache_audit(const struct broker_service *service,
+                               const struct broker_access_cache *access_cache, struct rt_bytes role,
+                               struct rt_bytes space, struct broker_audit_event event) {
+    const struct broker_ruling *denial = &access_cache->ruling;
     struct rt_buf texts = {0};
     rt_buf_append(&texts, role);
     rt_buf_append(&texts, RT_BYTES("", 1));
@@ -204,10 +206,10 @@ static bool grants_allow(const struct broker_document_snapshot *snapshot,
 
 rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,
                                       struct broker_role_names names,
-                                      struct broker_standing *standing,
+                                      struct broker_access_cache *access_cache,
                                       const struct broker_access *access) {
     const enum broker_verdict verdict =
-        broker_document_snapshot_ask(snapshot, names, standing, access);
+        broker_document_snapshot_ask(snapshot, names, access_cache, access);
     if (verdict == BROKER_RULES_UNKNOWN) return RT_EAGAIN;
     if (verdict == BROKER_RULES_DENY) return RT_EACCESS;
     if (verdict == BROKER_RULES_ALLOW || access->asks_only_denials) return RT_OK;

@@ -43,7 +43,7 @@ bool broker_role_names_next(struct broker_role_names *rest, struct rt_bytes *rol
 
 // What the tables say of one client, so that a message needs no search. Zeroed at first, and for
 // one client and namespace.
-struct broker_standing {
+struct broker_access_cache {
     struct rt_ip host;     // set by the owner, like the next two
     uint64_t password_id;  // of the stored user that has logged in; 0: another login
     bool is_absent;        // it is asked again when it connects, from any host
@@ -58,21 +58,22 @@ struct broker_standing {
 
 struct broker_auth;
 struct broker_identity;
-// The `password_id` of a standing, in the process that has checked the login. No other process can
-// judge a password of that one's file.
+// The `password_id` of an access cache, in the process that has checked the login. No other process
+// can judge a password of that one's file.
 uint64_t broker_stored_password_id(const struct broker_auth *auth,
                                    const struct broker_identity *identity);
-// Whether the user still has the standing's password, or that is not known. RT_EACCESS: it has
+// Whether the user still has the access cache's password, or that is not known. RT_EACCESS: it has
 // another. RT_ENOTFOUND: it has none, so its rules may have been removed already.
-rt_err broker_standing_check_login(const struct broker_service *service,
-                                   struct broker_standing *standing, struct rt_bytes role);
+rt_err broker_access_cache_check_login(const struct broker_service *service,
+                                       struct broker_access_cache *access_cache,
+                                       struct rt_bytes role);
 
 // Writes a denial to the audit log. Sets the event's kind, user, tenant and detail.
-void broker_standing_audit(const struct broker_service *service,
-                           const struct broker_standing *standing, struct rt_bytes role,
-                           struct rt_bytes space, struct broker_audit_event event);
+void broker_access_cache_audit(const struct broker_service *service,
+                               const struct broker_access_cache *access_cache, struct rt_bytes role,
+                               struct rt_bytes space, struct broker_audit_event event);
 
-// In the next functions `standing` may be NULL, and the tables are not asked then. RT_EACCESS:
+// In the next functions `access_cache` may be NULL, and the tables are not asked then. RT_EACCESS:
 // refused. RT_EAGAIN: the tables are not loaded or are damaged, so nothing is known.
 
 // By the configuration. True for everybody if authorization is off.
@@ -81,17 +82,18 @@ bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot
 // Returns `err`, the result of a check, unless the client is a superuser or may be one.
 rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
                                          struct broker_role_names names,
-                                         const struct broker_standing *standing, rt_err err);
+                                         const struct broker_access_cache *access_cache,
+                                         rt_err err);
 // What the rules alone say.
 enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
                                                  struct broker_role_names names,
-                                                 struct broker_standing *standing,
+                                                 struct broker_access_cache *access_cache,
                                                  const struct broker_access *access);
 // What rules and grants say to a client that is no superuser. No grant holds for a system topic, or
 // in a namespace that the snapshot lacks.
 rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,
                                       struct broker_role_names names,
-                                      struct broker_standing *standing,
+                                      struct broker_access_cache *access_cache,
                                       const struct broker_access *access);
 
 #endif

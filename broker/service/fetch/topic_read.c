@@ -9,7 +9,7 @@ enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
 // A read takes a turn of the loop, in which producers can add thousands of small entries.
 enum { TAIL_COUNT_MAX = 4096 };
 // A fetch that holds entries, or waits for memory, looks at the memory this often.
-enum { MEMORY_CHECK_MS = 100, MEMORY_PATIENCE_MS = 1000 };
+enum { MEMORY_CHECK_MS = 100, MEMORY_TIMEOUT_MS = 1000 };
 
 static struct broker_topic_read *read_of(struct broker_reader *reader) {
     return rt_container_of(reader, struct broker_topic_read, reader);
@@ -130,11 +130,11 @@ static bool entry_examine(struct broker_topic_read *self, struct broker_subscrip
         storage_fail(self, RT_ECORRUPT);
         return false;
     }
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SKIP;
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SKIP;
     view->next = self->reader.next;
-    if (!err) sight = broker_reader_sees(&self->reader, view, entry, &facts, self->is_from_part);
-    if (sight == BROKER_DISPATCH_WAIT) return false;
-    if (sight == BROKER_DISPATCH_SEND) {
+    if (!err) decision = broker_reader_sees(&self->reader, view, entry, &facts, self->is_from_part);
+    if (decision == BROKER_DISPATCH_WAIT) return false;
+    if (decision == BROKER_DISPATCH_SEND) {
         const struct broker_stored sent = {entry->payload.size, facts.messages, facts.is_chunk};
         if (!broker_reader_take(&self->reader, view, &sent, sent.bytes)) return false;
         broker_fetched_add(&self->fetched, entry->position, entry->payload, &facts);
@@ -199,7 +199,7 @@ static bool entries_read(struct broker_reader *reader) {
 static bool may_exceed(const struct broker_topic_read *self) {
     const struct rt_budget *budget = rt_flight_budget(self->topic->loop, self->topic->account);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
-    return !self->fetched.count && (now_ns >= self->patience_ns || now_ns >= self->deadline_ns) &&
+    return !self->fetched.count && (now_ns >= self->timeout_ns || now_ns >= self->deadline_ns) &&
            rt_budget_used(budget) < rt_budget_room(budget);
 }
 
@@ -268,7 +268,7 @@ void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_rea
     broker_fetch_range_limit(&read->range);
     read->topic = topic;
     read->deadline_ns = rt_loop_now(topic->loop) + read->range.wait_ms * RT_NS_PER_MS;
-    read->patience_ns = rt_loop_now(topic->loop) + MEMORY_PATIENCE_MS * RT_NS_PER_MS;
+    read->timeout_ns = rt_loop_now(topic->loop) + MEMORY_TIMEOUT_MS * RT_NS_PER_MS;
     read->reader =
         (struct broker_reader){.reads_uncommitted = read->range.reads_uncommitted,
                                .is_replay = read->is_replay,

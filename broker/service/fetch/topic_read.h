@@ -30,7 +30,7 @@ struct broker_topic_read {
     struct managed_read storage;
     struct rt_flush step;
     struct rt_timer timer;
-    uint64_t deadline_ns, patience_ns;
+    uint64_t deadline_ns, timeout_ns;
     size_t charged_bytes;  // to `allowance`
     unsigned looked_at;    // entries
     bool has_start;        // fetched.last and reader.next say where the read goes on

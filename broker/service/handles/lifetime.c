@@ -5,7 +5,7 @@
 #include "broker/service/handles/conversions.h"
 #include "broker/service/service.h"
 
-#define CLOSE_PATIENCE_NS (5 * RT_NS_PER_S)
+#define CLOSE_TIMEOUT_NS (5 * RT_NS_PER_S)
 
 static void closed_post(struct broker_handle_lifetime *lifetime) {
     if (lifetime->closed) rt_defer(lifetime->loop, lifetime->closed);
@@ -45,7 +45,7 @@ struct rt_task *broker_handle_end(struct broker_handle_lifetime *lifetime, struc
     assert(!lifetime->is_closing);
     lifetime->is_closing = true;
     lifetime->closed = closed;
-    rt_timer_after(&lifetime->timer, CLOSE_PATIENCE_NS);
+    rt_timer_after(&lifetime->timer, CLOSE_TIMEOUT_NS);
     rt_task_init(&lifetime->released, on_released, "service.handle");
     return &lifetime->released;
 }

@@ -153,10 +153,10 @@ static rt_err entry_unpack(struct broker_entry_decoder *decoder, struct rt_slice
     if (proto_pulsar_entry_decode(rt_slice_bytes(entry), &parts) || !broker_form_is_kafka(&parts))
         return client_unpack(&decoder->unpacking, decoder->pool, entry, &fault);
     if (!proto_pulsar_entry_is_intact(&parts)) return RT_ECORRUPT;
-    const struct broker_pulsar_wishes wishes = {.size_max = decoder->unpacking.plain_max};
+    const struct broker_pulsar_options accesss = {.size_max = decoder->unpacking.plain_max};
     struct broker_form_scratch scratch = {0};
     struct rt_buf bytes = {0};
-    rt_err err = broker_form_to_pulsar(&scratch, &parts, &wishes, &bytes);
+    rt_err err = broker_form_to_pulsar(&scratch, &parts, &accesss, &bytes);
     if (!err) {
         struct rt_slice converted = rt_slice_copy(decoder->pool, NULL, rt_buf_bytes(&bytes));
         err = client_unpack(&decoder->unpacking, decoder->pool, converted, &fault);

@@ -6,7 +6,8 @@
 #include "broker/auth/decision.h"
 #include "broker/service/identity.h"
 
-static inline struct broker_access_request permission_wish_of(const struct broker_access *access) {
+static inline struct broker_access_request permission_access_of(
+    const struct broker_access *access) {
     return (struct broker_access_request){.action = access->action,
                                           .topic = access->topic,
                                           .space = access->topic ? RT_BYTES("", 0) : access->space,
@@ -16,11 +17,11 @@ static inline struct broker_access_request permission_wish_of(const struct broke
                                           .asks_only_denials = access->asks_only_denials};
 }
 
-static inline struct broker_asking permission_asking_of(const struct broker_principal *principal,
-                                                        const json_t *tenant, const json_t *space,
-                                                        const struct broker_access_request *wish) {
+static inline struct broker_asking permission_asking_of(
+    const struct broker_principal *principal, const json_t *tenant, const json_t *space,
+    const struct broker_access_request *access_request) {
     return (struct broker_asking){
-        {principal->role, principal->proxy}, principal->lists, tenant, space, wish};
+        {principal->role, principal->proxy}, principal->lists, tenant, space, access_request};
 }
 
 #endif

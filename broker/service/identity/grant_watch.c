@@ -82,10 +82,10 @@ static bool is_refused(const struct broker_grant_watch *watch,
     struct broker_name name;
     const struct broker_authority by = broker_auth_authority(watch->service->auth);
     const struct broker_access access = access_of(entry, &name);
-    struct broker_access_request wish = permission_wish_of(&access);
-    wish.space = rt_bytes_of(watch->name);
+    struct broker_access_request access_request = permission_access_of(&access);
+    access_request.space = rt_bytes_of(watch->name);
     const struct broker_asking asking =
-        permission_asking_of(entry->principal, watch->tenant, watch->space, &wish);
+        permission_asking_of(entry->principal, watch->tenant, watch->space, &access_request);
     return broker_decide(&by, &asking).err == RT_EACCESS;
 }
 
@@ -148,9 +148,9 @@ static bool can_be_claimed(const struct broker_grant_entry *entry) {
     struct broker_name name;
     struct broker_owned owned;
     const struct broker_access access = access_of(entry, &name);
-    const struct broker_access_request wish = permission_wish_of(&access);
+    const struct broker_access_request access_request = permission_access_of(&access);
     return broker_label_is_of_leases(access.subscription) ||
-           access.question.resource == BROKER_ON_GROUP || broker_owned_of(&wish, &owned);
+           access.question.resource == BROKER_ON_GROUP || broker_owned_of(&access_request, &owned);
 }
 
 // An owner, or the ACL of any principal, may take a group or a transactional id from other roles.

@@ -185,8 +185,8 @@ bool broker_access_lacks_owner(const struct broker_principal *principal,
     if ((operation != BROKER_OP_READ && operation != BROKER_OP_WRITE) || !principal->role ||
         !broker_service_authorizes(principal->service))
         return false;
-    const struct broker_access_request wish = permission_wish_of(access);
-    if (!broker_owned_of(&wish, &owned)) return false;
+    const struct broker_access_request access_request = permission_access_of(access);
+    if (!broker_owned_of(&access_request, &owned)) return false;
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
     return broker_owner_find(by.tables, &owned, &owner) == RT_ENOTFOUND &&
            broker_rule_index_claim(by.index, owned.space, &owned.question).verdict ==
@@ -199,18 +199,18 @@ bool broker_owner_claim(const struct broker_permission *permission,
                         const struct broker_access *access, bool joins, broker_claim_fn *done,
                         void *context) {
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
-    const struct broker_access_request wish = permission_wish_of(access);
+    const struct broker_access_request access_request = permission_access_of(access);
     const struct broker_asking asking =
-        permission_asking_of(principal, permission->tenant, permission->space, &wish);
+        permission_asking_of(principal, permission->tenant, permission->space, &access_request);
     const struct broker_decision decision = broker_decide(&by, &asking);
     struct broker_owned owned;
     if (decision.err || (!joins && decision.ground != BROKER_BY_GRANT) ||
-        !broker_owned_of(&wish, &owned))
+        !broker_owned_of(&access_request, &owned))
         return false;
     struct errand *self = errand_for(principal->service, &owned);
     self->role = rt_arena_text(&self->arena, decision.role);
-    self->needs_ownership =
-        decision.ground == BROKER_BY_GRANT || (decision.ground == BROKER_BY_RULE && wish.topic);
+    self->needs_ownership = decision.ground == BROKER_BY_GRANT ||
+                            (decision.ground == BROKER_BY_RULE && access_request.topic);
     self->done = done;
     self->context = context;
     errand_start(self);

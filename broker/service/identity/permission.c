@@ -67,19 +67,20 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 
 static void object_copy(struct broker_permission_check *check, const struct broker_access *access) {
     struct broker_permit *permit = &check->permit;
-    permit->wish = permission_wish_of(access);
-    permit->wish.question = broker_question_copy(&permit->arena, &access->question);
-    permit->wish.subscription = rt_arena_copy(&permit->arena, access->subscription);
+    permit->access_request = permission_access_of(access);
+    permit->access_request.question = broker_question_copy(&permit->arena, &access->question);
+    permit->access_request.subscription = rt_arena_copy(&permit->arena, access->subscription);
     if (access->topic) {
         rt_err err =
             broker_name_parse(rt_arena_copy(&permit->arena, access->topic->full), &check->name);
         assert(!err);
         permit->tenant = check->name.tenant;
         permit->space = check->name.space;
-        permit->wish.topic = &check->name;
+        permit->access_request.topic = &check->name;
         return;
     }
-    const struct rt_bytes text = permit->wish.space = rt_arena_copy(&permit->arena, access->space);
+    const struct rt_bytes text = permit->access_request.space =
+        rt_arena_copy(&permit->arena, access->space);
     permit->tenant = broker_tenant_of(text);
     const size_t size = permit->tenant.size;
     permit->space = rt_bytes_skip(text, size < text.size ? size + 1 : size);
@@ -131,9 +132,9 @@ rt_err broker_permission_decide_further(const struct broker_permission *permissi
     if (broker_principal_is_superuser(principal)) return RT_OK;
     if (!principal->is_known || login_has_ended(principal)) return RT_EACCESS;
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
-    const struct broker_access_request wish = permission_wish_of(access);
+    const struct broker_access_request access_request = permission_access_of(access);
     const struct broker_asking asking =
-        permission_asking_of(principal, permission->tenant, permission->space, &wish);
+        permission_asking_of(principal, permission->tenant, permission->space, &access_request);
     struct broker_decision decision = broker_decide(&by, &asking);
     if (!decision.err && permission->is_refused_shadow && broker_may_be_denied(&by, &asking))
         decision = (struct broker_decision){.err = RT_EACCESS};
@@ -151,8 +152,9 @@ bool broker_permission_also_allows(const struct broker_permission *permission,
 bool broker_permission_covers(const struct broker_principal *principal,
                               const struct broker_access *access) {
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
-    const struct broker_access_request wish = permission_wish_of(access);
-    const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);
+    const struct broker_access_request access_request = permission_access_of(access);
+    const struct broker_asking asking =
+        permission_asking_of(principal, NULL, NULL, &access_request);
     return !broker_may_be_denied(&by, &asking);
 }
 
@@ -182,8 +184,9 @@ struct broker_ruling broker_principal_ruling(const struct broker_principal *prin
     if (principal->is_broker) return (struct broker_ruling){.verdict = BROKER_RULES_ALLOW};
     if (login_has_ended(principal)) return (struct broker_ruling){.verdict = BROKER_RULES_DENY};
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
-    const struct broker_access_request wish = permission_wish_of(access);
-    const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);
+    const struct broker_access_request access_request = permission_access_of(access);
+    const struct broker_asking asking =
+        permission_asking_of(principal, NULL, NULL, &access_request);
     return broker_decide_by_rules(&by, &asking);
 }
 
@@ -222,8 +225,9 @@ uint64_t broker_rules_generation(const struct broker_service *service) {
 
 void broker_denial_audit(const struct broker_principal *principal,
                          const struct broker_access *access) {
-    const struct broker_access_request wish = permission_wish_of(access);
-    const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);
+    const struct broker_access_request access_request = permission_access_of(access);
+    const struct broker_asking asking =
+        permission_asking_of(principal, NULL, NULL, &access_request);
     struct broker_decision decision = {.err = RT_EACCESS};
     const struct broker_ruling ruling = broker_principal_ruling(principal, access);
     if (ruling.rule && ruling.verdict != BROKER_RULES_ALLOW) {

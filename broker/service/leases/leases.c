@@ -3,7 +3,7 @@
 
 #include "broker/service/leases/acts.h"
 
-enum { PATIENCE_MS = 20000, TEXTS_CHUNK_SIZE = 256 };
+enum { TIMEOUT_MS = 20000, TEXTS_CHUNK_SIZE = 256 };
 
 // It outlives an abandoned call, and is freed on the caller's loop when both tasks are back.
 struct lease_visit {
@@ -121,7 +121,7 @@ void broker_lease_call_start(struct broker_service *service, const struct broker
     act->order.settlements = (const void *)visit->settlements.data;
     broker_service_ref(service);
     if (order->act != BROKER_LEASE_AWAIT)
-        broker_deadline_start(&visit->deadline, service, PATIENCE_MS, on_deadline);
+        broker_deadline_start(&visit->deadline, service, TIMEOUT_MS, on_deadline);
     rt_task_init(&visit->travel, on_arrived, "service.lease");
     rt_post(act->service->loop, &visit->travel);
 }

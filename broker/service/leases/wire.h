@@ -9,7 +9,7 @@ enum {
     LEASE_WIRE_SINGLE_BYTES_MAX = 15 << 20,
     LEASE_WIRE_MESSAGES_MAX = 1024,  // of a taking
     LEASE_WIRE_LEASES_MAX = 10000,   // of a subscription
-    LEASE_WIRE_WAIT_MAX_MS = BROKER_REMOTE_PATIENCE_MS / 2
+    LEASE_WIRE_WAIT_MAX_MS = BROKER_REMOTE_TIMEOUT_MS / 2
 };
 
 // Decoded values borrow from `bytes` and the arena. A decoded order is one for durable leases, and

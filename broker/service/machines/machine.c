@@ -200,7 +200,7 @@ void broker_machine_grown(struct broker_machine *machine, uint64_t bytes) {
     broker_machine_mark_used(machine);
     machine->uncompacted_bytes += bytes;
     if (machine->uncompacted_bytes < (least ? least : COMPACTION_BYTES_MIN) ||
-        machine->uncompacted_bytes < broker_compaction_figures(machine->topic).ledger_bytes)
+        machine->uncompacted_bytes < broker_compaction_stats(machine->topic).ledger_bytes)
         return;
     if (!broker_compaction_start(machine->topic)) machine->uncompacted_bytes = 0;
 }
@@ -244,7 +244,7 @@ static void replay_begin(struct broker_machine *self) {
     self->state = machines->kind.open(self, machines->context);
     assert(self->state);
     self->has_entries = self->has_origin = false;
-    self->replayed_ledger = broker_compaction_figures(self->topic).ledger;
+    self->replayed_ledger = broker_compaction_stats(self->topic).ledger;
     replay_read(self, (struct proto_ml_position){-1, -1});
 }
 
@@ -287,7 +287,7 @@ static void on_replayed(struct broker_topic_read *read) {
     broker_fetched_fini(&fetched);
     if (!goes_on) return;
     // A compaction meanwhile may have removed the deletion of a key that was applied already.
-    if (broker_compaction_figures(self->topic).ledger != self->replayed_ledger)
+    if (broker_compaction_stats(self->topic).ledger != self->replayed_ledger)
         return replay_begin(self);
     if (is_at_end) return serving_begin(self);
     replay_read(self, last);

@@ -162,7 +162,7 @@ static void on_announced(struct broker_steps *steps, rt_err err) {
         return manage_refuse(job, BROKER_MANAGE_CONFLICT, "The topic is already being deleted");
     job->undo = announced_undo;  // also after an error: the record may have been made
     if (err) return broker_steps_refuse_err(steps, err, NULL);
-    emptiness_check_companions(job, announced_delete);
+    emptiness_check_staging_topics(job, announced_delete);
 }
 
 static void announce(struct manage_job *job) {
@@ -316,7 +316,7 @@ static void on_marked(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, NULL);
     if (!job->partitions) return record_delete(job);
     if (job->request->only_if_empty)
-        return emptiness_check_companions(job, empty_partitions_delete);
+        return emptiness_check_staging_topics(job, empty_partitions_delete);
     if (job->deletes_in_sharers)
         return remote_partitions_delete(job, deletion_of(job)->made_ms, partitions_delete);
     partitions_delete(job);

@@ -14,7 +14,7 @@ bool emptiness_holds(struct manage_job *job) {
     const struct broker_topic *topic = job->topic;
     if (!topic->log) return true;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    const struct broker_compaction_figures compacted = broker_compaction_figures(topic);
+    const struct broker_compaction_stats compacted = broker_compaction_stats(topic);
     struct managed_stats stats;
     managed_ledger_stats(topic->log, &stats);
     const bool is_empty = broker_ledger_list_first(spans) == broker_ledger_list_last(spans) &&
@@ -51,14 +51,14 @@ void emptiness_check_partitions(struct manage_job *job, manage_fn *next) {
     topic_walk_start(job, &plan);
 }
 
-// COMPANIONS. Each is listed before it takes a message.
+// STAGING TOPICS. Each is listed before it takes a message.
 
-static bool is_companion_of(const struct manage_job *job, struct rt_bytes encoded) {
+static bool is_staging_of(const struct manage_job *job, struct rt_bytes encoded) {
     struct rt_buf full = {0}, target = {0};
     struct broker_name name;
     if (!broker_name_decode(encoded, &full) && !broker_name_parse(rt_buf_bytes(&full), &name)) {
         if (broker_name_holds_delays(&name)) broker_delays_target(&name, &target);
-        if (broker_name_is_companion(&name)) broker_half_target(&name, &target);
+        if (broker_name_is_staging(&name)) broker_half_target(&name, &target);
     }
     const bool is =
         target.size && !broker_name_parse(rt_buf_bytes(&target), &name) &&
@@ -70,11 +70,11 @@ static bool is_companion_of(const struct manage_job *job, struct rt_bytes encode
     return is;
 }
 
-static void on_companions(struct broker_steps *steps, rt_err err) {
+static void on_staging_topics(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     for (size_t i = 0; !err && i < steps->record.name_count; i++) {
-        if (is_companion_of(job, steps->record.names[i]))
+        if (is_staging_of(job, steps->record.names[i]))
             return manage_refuse(job, BROKER_MANAGE_IN_USE,
                                  "The topic may have delayed or half messages");
     }
@@ -82,18 +82,18 @@ static void on_companions(struct broker_steps *steps, rt_err err) {
 }
 
 static void on_current(struct broker_steps *steps, rt_err err) {
-    if (err) return on_companions(steps, err);
-    broker_steps_list(steps, on_companions);
+    if (err) return on_staging_topics(steps, err);
+    broker_steps_list(steps, on_staging_topics);
 }
 
-void emptiness_check_companions(struct manage_job *job, manage_fn *next) {
+void emptiness_check_staging_topics(struct manage_job *job, manage_fn *next) {
     job->then = next;
     if (broker_steps_path(&job->steps, BROKER_HALF_LIST_PATH))
         broker_steps_read_current(&job->steps, on_current);
 }
 
-// THE RECORD OF A DELETION. It is made before the companions are listed, and a companion looks for
-// it after it is listed itself. So at least one of them sees the other.
+// THE RECORD OF A DELETION. It is made before the staging topics are listed, and a staging topic
+// looks for it after it is listed itself. So at least one of them sees the other.
 
 static bool announcement_path(struct manage_job *job) {
     struct rt_buf encoded = {0};

@@ -9,10 +9,10 @@
 bool emptiness_holds(struct manage_job *job);
 // Looks at each of job->partitions, and changes nothing.
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
-// Refuses a topic that has a companion (broker/names/staging_topics.h).
-void emptiness_check_companions(struct manage_job *job, manage_fn *next);
-// Between these two calls no new companion with delayed messages is bound to the topic, which has
-// no partitions. `next` gets RT_EEXIST if another deletion is between them.
+// Refuses a topic that has a staging topic (broker/names/staging_topics.h).
+void emptiness_check_staging_topics(struct manage_job *job, manage_fn *next);
+// Between these two calls no new staging topic with delayed messages is bound to the topic, which
+// has no partitions. `next` gets RT_EEXIST if another deletion is between them.
 void emptiness_announce(struct manage_job *job, broker_step_fn *next);
 void emptiness_withdraw(struct manage_job *job, manage_fn *next);
 

@@ -202,10 +202,10 @@ void manage_permit(struct manage_job *job, enum broker_action action,
         .lists = job->lists,
         .tenant = topic ? topic->tenant : rt_bytes_of(job->tenant),
         .space = topic ? topic->space : rt_bytes_of(job->space),
-        .wish = {.action = action,
-                 .topic = topic,
-                 .question.operation =
-                     manages ? operation_of(job->request->action) : BROKER_OP_DEFAULT},
+        .access_request = {.action = action,
+                           .topic = topic,
+                           .question.operation =
+                               manages ? operation_of(job->request->action) : BROKER_OP_DEFAULT},
         .is_audited = manages};
     broker_steps_permit(&job->steps, &permit, next);
 }

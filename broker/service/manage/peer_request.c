@@ -3,7 +3,7 @@
 #include "broker/types/admin_reply.h"
 #include "runtime/log.h"
 
-enum { PATIENCE_MS = 60000, STOPPING_PATIENCE_MS = 3000, REASON_SIZE = 400 };
+enum { TIMEOUT_MS = 60000, STOPPING_TIMEOUT_MS = 3000, REASON_SIZE = 400 };
 
 void broker_peer_client_stop(struct broker_peer_client *client, struct rt_loop *loop) {
     if (!client->is_stopping) client->stopping_ns = rt_loop_now(loop);
@@ -11,10 +11,10 @@ void broker_peer_client_stop(struct broker_peer_client *client, struct rt_loop *
 }
 
 // Never returns 0, which would stand for no limit.
-static uint64_t patience_ms(const struct broker_peer_client *client, struct rt_loop *loop) {
-    if (!client->is_stopping) return PATIENCE_MS;
+static uint64_t wait_timeout_ms(const struct broker_peer_client *client, struct rt_loop *loop) {
+    if (!client->is_stopping) return TIMEOUT_MS;
     uint64_t passed_ms = (rt_loop_now(loop) - client->stopping_ns) / RT_NS_PER_MS;
-    return passed_ms < STOPPING_PATIENCE_MS ? STOPPING_PATIENCE_MS - passed_ms : 1;
+    return passed_ms < STOPPING_TIMEOUT_MS ? STOPPING_TIMEOUT_MS - passed_ms : 1;
 }
 
 const char *broker_peer_url(const struct broker_peer_client *client,
@@ -128,7 +128,7 @@ static void on_credentials(struct client_credentials_request *own, rt_err err) {
                                                 .body = request->request_body,
                                                 .tls = &request->client->credentials.tls,
                                                 .timeout_ms =
-                                                    patience_ms(request->client, request->loop),
+                                                    wait_timeout_ms(request->client, request->loop),
                                                 .follows_redirects = true};
     request->is_sent = true;
     request->http.done = on_response;

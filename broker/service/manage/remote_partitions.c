@@ -10,7 +10,7 @@
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 
-enum { PATIENCE_MS = 5000, PREPARATION_MS = 30000, RETRY_MS = 100 };
+enum { TIMEOUT_MS = 5000, PREPARATION_MS = 30000, RETRY_MS = 100 };
 
 struct remote {
     struct remote_partitions *all;
@@ -33,7 +33,7 @@ struct remote_partitions {
     const char *why;      // its preparation has failed
     struct remote *remotes;
     size_t count, read, running;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     unsigned waited_ms;
 };
 
@@ -73,7 +73,7 @@ static void all_end(struct remote_partitions *all) {
 
 static void request_end(struct remote_partitions *all) {
     if (--all->running) return;
-    rt_timer_cancel(&all->patience);
+    rt_timer_cancel(&all->timeout);
     all_end(all);
 }
 
@@ -88,7 +88,7 @@ static void on_answer(struct replication_web_request *request) {
     rt_buf_fini(&request->answer);
     // Apache's brokers and earlier releases take only the number.
     if (status >= 300 && !exists && remote->sends_configs &&
-        rt_timer_is_armed(&remote->all->patience))
+        rt_timer_is_armed(&remote->all->timeout))
         return request_send(remote, false);
     if (!status)
         failure_log(job, remote->name,
@@ -133,7 +133,7 @@ static void on_deleted(struct replication_web_request *request) {
     const int status = request->status;
     remote->is_requesting = false;
     rt_buf_fini(&request->answer);
-    if (status == 503 && rt_timer_is_armed(&all->patience))
+    if (status == 503 && rt_timer_is_armed(&all->timeout))
         return rt_timer_after(&remote->retry, RETRY_MS * RT_NS_PER_MS);
     if (status < 200 || status >= 300)
         failure_log(all->job, remote->name,
@@ -177,7 +177,7 @@ static void preparation_send(struct remote *remote) {
     struct manage_job *job = remote->all->job;
     remote->is_requesting = true;
     remote->request =
-        (struct replication_web_request){.done = on_prepared, .patience_ms = PREPARATION_MS};
+        (struct replication_web_request){.done = on_prepared, .wait_timeout_ms = PREPARATION_MS};
     replication_web_request(&remote->request, job->service->loop, &remote->cluster, "POST",
                             rt_arena_print(job->arena, "%s/sharedPartitions?madeMs=%s",
                                            manage_admin_path(job), remote->all->query),
@@ -185,11 +185,11 @@ static void preparation_send(struct remote *remote) {
 }
 
 // A preparation gets more time, unless that would hold up the stop of the broker.
-static void patience_fire(struct rt_timer *timer) {
-    struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, patience);
-    all->waited_ms += PATIENCE_MS;
+static void timeout_fire(struct rt_timer *timer) {
+    struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, timeout);
+    all->waited_ms += TIMEOUT_MS;
     if (all->prepared && all->waited_ms < PREPARATION_MS && !all->job->management->is_stopping)
-        return rt_timer_after(timer, PATIENCE_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, TIMEOUT_MS * RT_NS_PER_MS);
     for (size_t i = 0; i < all->count; i++) {
         if (all->remotes[i].is_requesting) replication_web_request_cancel(&all->remotes[i].request);
     }
@@ -198,8 +198,8 @@ static void patience_fire(struct rt_timer *timer) {
 static void requests_send(struct remote_partitions *all) {
     struct manage_job *job = all->job;
     struct rt_loop *loop = job->service->loop;
-    rt_timer_init(&all->patience, loop, patience_fire, "manage.remote_partitions");
-    rt_timer_after(&all->patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&all->timeout, loop, timeout_fire, "manage.remote_partitions");
+    rt_timer_after(&all->timeout, TIMEOUT_MS * RT_NS_PER_MS);
     all->running = 1;
     for (size_t i = 0; i < all->count; i++) {
         struct remote *remote = &all->remotes[i];

@@ -98,7 +98,7 @@ struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
         .bytes_max = bytes_max,
         .place = last->behind,
         .stride = 1};
-    rt_timer_init(&search->patience, topic->loop, on_abandoned, "service.chunk_search");
+    rt_timer_init(&search->timeout, topic->loop, on_abandoned, "service.chunk_search");
     search->context = context;
     search->place.point.ordinal--;
     rt_buf_append(&search->uuid, chunk.uuid);
@@ -166,6 +166,6 @@ void broker_chunk_search_free(struct broker_chunk_search *search) {
     rt_buf_fini(&search->uuid);
     rt_buf_fini(&search->payload);
     rt_charge_end(&search->charge);
-    rt_timer_cancel(&search->patience);
+    rt_timer_cancel(&search->timeout);
     rt_free(search);
 }

@@ -15,7 +15,7 @@ struct broker_chunk_search {
     // For the whole message, from the first step on: a search that holds chunks must not wait for
     // memory. The caller takes it over with the payload.
     struct rt_charge charge;
-    struct rt_timer patience;  // the caller arms it; calls `on_abandoned`
+    struct rt_timer timeout;  // the caller arms it; calls `on_abandoned`
 
     void (*done)(void *context, rt_err err);  // private from here
     struct broker_topic *topic;

@@ -1,6 +1,6 @@
 #include "broker/service/offsets/copy_wait.h"
 
-enum { SMALL_BYTES = 16 << 10, CHECK_MS = 50, PATIENCE_MS = 1000 };
+enum { SMALL_BYTES = 16 << 10, CHECK_MS = 50, TIMEOUT_MS = 1000 };
 
 // Reads stop when memory is tight, and copies only when it is exceeded, so most reads are not in
 // vain. The entries and the rest of their slabs do not count, or a large one would wait for itself.
@@ -27,7 +27,7 @@ static void on_check(struct rt_timer *timer) {
 }
 
 void broker_copy_wait_start(struct broker_copy_wait *wait, struct rt_loop *loop) {
-    wait->end_ns = rt_loop_now(loop) + PATIENCE_MS * RT_NS_PER_MS;
+    wait->end_ns = rt_loop_now(loop) + TIMEOUT_MS * RT_NS_PER_MS;
     rt_timer_init(&wait->timer, loop, on_check, "service.copy_wait");
     rt_timer_after(&wait->timer, CHECK_MS * RT_NS_PER_MS);
     rt_account_await_memory(wait->account, loop, &wait->memory, on_memory);

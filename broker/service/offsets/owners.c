@@ -167,7 +167,7 @@ void broker_offset_lookup_at_owner(struct broker_service *service, const struct 
     self->service = service;
     self->call = (struct broker_retried_call){
         .remote = {.handler = LOOKUP_HANDLER, .topic = name->full, .bytes = rt_buf_bytes(&bytes)},
-        .retry_ms = BROKER_OWNER_PATIENCE_MS,
+        .retry_ms = BROKER_OWNER_TIMEOUT_MS,
         .done = on_lookup_answer};
     broker_service_ref(service);
     broker_retried_call_start(service, &self->call);

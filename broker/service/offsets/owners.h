@@ -9,7 +9,7 @@
 #include "broker/types/refusal.h"
 
 enum {
-    BROKER_OWNER_PATIENCE_MS = 4000,  // for a topic that moves or is being loaded
+    BROKER_OWNER_TIMEOUT_MS = 4000,  // for a topic that moves or is being loaded
     BROKER_OWNER_WAIT_MAX_MS = 10000,
     BROKER_OWNER_CHUNKED_BYTES_MAX = 15 << 20
 };

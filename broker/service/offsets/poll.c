@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/service/offsets/lane.h"
+#include "broker/service/offsets/worker.h"
 
 // A round that holds entries while it waits for more looks this often whether memory is scarce.
 enum { HOLD_CHECK_MS = 100 };
@@ -21,7 +21,7 @@ struct broker_poll {
     size_t read_bytes;
     bool has_advanced, is_due;
 
-    struct broker_poll_lane *lanes[];  // by the index of their service; NULL: not needed so far
+    struct broker_poll_worker *workers[];  // by the index of their service; NULL: not needed so far
 };
 
 // ROUNDS
@@ -37,28 +37,28 @@ static void round_end(struct broker_poll *poll) {
     poll->round = NULL;
     rt_timer_cancel(&poll->wait);
     for (unsigned i = 0; i < poll->service->count; i++) {
-        if (poll->lanes[i]) rt_list_splice(&round->news, &poll->lanes[i]->news);
+        if (poll->workers[i]) rt_list_splice(&round->news, &poll->workers[i]->news);
     }
     round->done(round);
 }
 
-static bool lane_needs_visit(const struct broker_poll_lane *lane, bool is_first) {
-    if (!lane || lane->is_visited) return false;
-    if (is_first) return lane->active_count || !rt_list_is_empty(&lane->changes);
-    return lane->is_woken || lane->has_more;
+static bool worker_needs_visit(const struct broker_poll_worker *worker, bool is_first) {
+    if (!worker || worker->is_visited) return false;
+    if (is_first) return worker->active_count || !rt_list_is_empty(&worker->changes);
+    return worker->is_woken || worker->has_more;
 }
 
-// The lanes share the room that is left.
-static void lanes_visit(struct broker_poll *poll, bool is_first) {
+// The workers share the room that is left.
+static void workers_visit(struct broker_poll *poll, bool is_first) {
     size_t left = poll->round->bytes_max - poll->read_bytes;
     unsigned count = 0;
     for (unsigned i = 0; i < poll->service->count; i++)
-        count += lane_needs_visit(poll->lanes[i], is_first);
+        count += worker_needs_visit(poll->workers[i], is_first);
     poll->visits += count;
     for (unsigned i = 0; count && i < poll->service->count; i++) {
-        if (!lane_needs_visit(poll->lanes[i], is_first)) continue;
-        poll->lanes[i]->room_bytes = left / count + 1;
-        broker_lane_visit(poll->lanes[i]);
+        if (!worker_needs_visit(poll->workers[i], is_first)) continue;
+        poll->workers[i]->room_bytes = left / count + 1;
+        broker_worker_visit(poll->workers[i]);
     }
 }
 
@@ -72,32 +72,32 @@ static void round_continue(struct broker_poll *poll) {
     uint64_t check_ns = rt_loop_now(poll->service->loop) + HOLD_CHECK_MS * RT_NS_PER_MS;
     if (poll->has_advanced)
         rt_timer_at(&poll->wait, check_ns < poll->deadline_ns ? check_ns : poll->deadline_ns);
-    lanes_visit(poll, false);
+    workers_visit(poll, false);
 }
 
 static void poll_destroy(struct broker_poll *poll) {
     struct broker_service *service = poll->service;
-    for (unsigned i = 0; i < service->count; i++) rt_free(poll->lanes[i]);
+    for (unsigned i = 0; i < service->count; i++) rt_free(poll->workers[i]);
     rt_account_drop(poll->account);
     rt_free(poll);
     broker_service_unref(service);
 }
 
 static void on_returned(struct rt_task *task) {
-    struct broker_poll_lane *lane = rt_container_of(task, struct broker_poll_lane, travel);
-    struct broker_poll *poll = lane->poll;
-    lane->is_visited = false;
+    struct broker_poll_worker *worker = rt_container_of(task, struct broker_poll_worker, travel);
+    struct broker_poll *poll = worker->poll;
+    worker->is_visited = false;
     if (!--poll->visits && poll->is_closing) return poll_destroy(poll);
-    poll->read_bytes += lane->read_bytes;
-    poll->has_advanced |= lane->has_advanced;
-    poll->is_due |= lane->is_urgent;
+    poll->read_bytes += worker->read_bytes;
+    poll->has_advanced |= worker->has_advanced;
+    poll->is_due |= worker->is_urgent;
     round_continue(poll);
 }
 
 static void on_woken(struct rt_task *task) {
-    struct broker_poll_lane *lane = rt_container_of(task, struct broker_poll_lane, wake);
-    lane->is_woken = true;
-    round_continue(lane->poll);
+    struct broker_poll_worker *worker = rt_container_of(task, struct broker_poll_worker, wake);
+    worker->is_woken = true;
+    round_continue(worker->poll);
 }
 
 static void on_waited(struct rt_timer *timer) {
@@ -117,7 +117,7 @@ void broker_poll_start(struct broker_poll *poll, struct broker_poll_round *round
     poll->has_advanced = poll->is_due = false;
     poll->deadline_ns = rt_loop_now(poll->service->loop) + round->wait_ms * RT_NS_PER_MS;
     rt_timer_at(&poll->wait, poll->deadline_ns);
-    lanes_visit(poll, true);
+    workers_visit(poll, true);
 }
 
 void broker_poll_hurry(struct broker_poll *poll) {
@@ -127,49 +127,50 @@ void broker_poll_hurry(struct broker_poll *poll) {
 
 // ITEMS
 
-static struct broker_lane_item *item_of(struct broker_poll_item *shown) {
-    struct broker_lane_item *item = rt_container_of(shown, struct broker_lane_item, shown);
-    assert(!item->lane->poll->round);
+static struct broker_worker_item *item_of(struct broker_poll_item *shown) {
+    struct broker_worker_item *item = rt_container_of(shown, struct broker_worker_item, shown);
+    assert(!item->worker->poll->round);
     return item;
 }
 
-static void item_change(struct broker_lane_item *item, enum broker_item_mode mode) {
-    struct broker_poll_lane *lane = item->lane;
-    lane->active_count -= item->wanted_mode == BROKER_ITEM_ACTIVE;
-    lane->active_count += mode == BROKER_ITEM_ACTIVE;
+static void item_change(struct broker_worker_item *item, enum broker_item_mode mode) {
+    struct broker_poll_worker *worker = item->worker;
+    worker->active_count -= item->wanted_mode == BROKER_ITEM_ACTIVE;
+    worker->active_count += mode == BROKER_ITEM_ACTIVE;
     item->wanted_mode = mode;
     rt_list_remove(&item->change_link);
-    rt_list_push_back(&lane->changes, &item->change_link);
+    rt_list_push_back(&worker->changes, &item->change_link);
 }
 
-static struct broker_poll_lane *lane_of(struct broker_poll *poll, struct broker_service *service) {
-    struct broker_poll_lane *lane = poll->lanes[service->index];
-    if (lane) return lane;
-    lane = poll->lanes[service->index] = RT_NEW(struct broker_poll_lane);
-    lane->poll = poll;
-    lane->service = service;
-    lane->client = poll->client;
-    lane->poll_loop = poll->service->loop;
-    lane->returned = on_returned;
-    rt_task_init(&lane->wake, on_woken, "service.poll_woken");
-    rt_list_init(&lane->changes);
-    rt_list_init(&lane->news);
-    return lane;
+static struct broker_poll_worker *worker_of(struct broker_poll *poll,
+                                            struct broker_service *service) {
+    struct broker_poll_worker *worker = poll->workers[service->index];
+    if (worker) return worker;
+    worker = poll->workers[service->index] = RT_NEW(struct broker_poll_worker);
+    worker->poll = poll;
+    worker->service = service;
+    worker->client = poll->client;
+    worker->poll_loop = poll->service->loop;
+    worker->returned = on_returned;
+    rt_task_init(&worker->wake, on_woken, "service.poll_woken");
+    rt_list_init(&worker->changes);
+    rt_list_init(&worker->news);
+    return worker;
 }
 
 struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
                                               const struct broker_name *name, void *context) {
-    struct broker_lane_item *item = rt_alloc_zero(1, sizeof(*item) + name->full.size);
+    struct broker_worker_item *item = rt_alloc_zero(1, sizeof(*item) + name->full.size);
     assert(!poll->round);
     if (!rt_bytes_equal(name->tenant, rt_bytes_of(rt_account_name(poll->account)))) {
         rt_account_drop(poll->account);
         poll->account = rt_account_get(rt_loop_machine(poll->service->loop), name->tenant);
     }
     memcpy(item->full_name, name->full.data, name->full.size);
-    item->lane = lane_of(poll, broker_service_of_topic(poll->service, name));
+    item->worker = worker_of(poll, broker_service_of_topic(poll->service, name));
     item->shown.context = context;
     item->shown.outcome = BROKER_OFFSETS_NOT_KNOWN;
-    item->reader.service = item->lane->service;
+    item->reader.service = item->worker->service;
     item->reader.full_name = RT_BYTES(item->full_name, name->full.size);
     item->reader.base.reads_uncommitted = poll->reads_uncommitted;
     item->reader.chunked_bytes_max = poll->chunked_bytes_max;
@@ -179,7 +180,7 @@ struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
 }
 
 void broker_poll_item_seek(struct broker_poll_item *item, int64_t offset, size_t bytes_max) {
-    struct broker_lane_item *self = item_of(item);
+    struct broker_worker_item *self = item_of(item);
     self->bytes_max = bytes_max ? bytes_max : 1;
     if (self->wanted_mode == BROKER_ITEM_ACTIVE && offset == item->polled.begin) return;
     broker_polled_reset(&item->polled, offset);
@@ -191,7 +192,7 @@ void broker_poll_item_pause(struct broker_poll_item *item) {
 }
 
 void broker_poll_item_release(struct broker_poll_item *item, size_t used) {
-    struct broker_lane_item *self = item_of(item);
+    struct broker_worker_item *self = item_of(item);
     assert(used <= item->polled.count);
     rt_list_remove(&item->news_link);
     if (item->polled.end == item->polled.begin) return;
@@ -209,7 +210,7 @@ void broker_poll_item_remove(struct broker_poll_item *item) {
 
 struct broker_poll *broker_poll_new(struct broker_service *service, bool reads_uncommitted) {
     struct broker_poll *poll =
-        rt_alloc_zero(1, sizeof(*poll) + service->count * sizeof(poll->lanes[0]));
+        rt_alloc_zero(1, sizeof(*poll) + service->count * sizeof(poll->workers[0]));
     poll->service = service;
     poll->reads_uncommitted = reads_uncommitted;
     rt_timer_init(&poll->wait, service->loop, on_waited, "service.poll_wait");
@@ -229,10 +230,10 @@ void broker_poll_free(struct broker_poll *poll) {
     assert(!poll->round);
     poll->is_closing = true;
     for (unsigned i = 0; i < poll->service->count; i++) {
-        if (!poll->lanes[i]) continue;
+        if (!poll->workers[i]) continue;
         poll->visits++;
-        poll->lanes[i]->closes = true;
-        broker_lane_visit(poll->lanes[i]);
+        poll->workers[i]->closes = true;
+        broker_worker_visit(poll->workers[i]);
     }
     if (!poll->visits) poll_destroy(poll);
 }

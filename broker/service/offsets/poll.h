@@ -16,7 +16,7 @@ enum {
     BROKER_POLL_WAIT_MAX_MS = 300000,
     // A round waits this long for a topic that is being loaded or read, whatever its own time is.
     // After that the work goes on for a later round.
-    BROKER_POLL_PATIENCE_MS = 1000
+    BROKER_POLL_TIMEOUT_MS = 1000
 };
 
 // One topic of a poll.

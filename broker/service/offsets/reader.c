@@ -107,7 +107,7 @@ static uint64_t next_ordinal(const struct broker_offset_reader *self) {
 
 static void on_chunks_abandoned(struct rt_timer *timer) {
     struct broker_offset_reader *self =
-        rt_container_of(timer, struct broker_chunk_search, patience)->context;
+        rt_container_of(timer, struct broker_chunk_search, timeout)->context;
     const struct broker_topic *topic = self->base.topic;
     if (self->base.is_working ||
         !rt_budget_is_scarce(rt_flight_budget(topic->loop, topic->account)))
@@ -187,21 +187,21 @@ static bool entry_visit(struct broker_offset_walk *walk, const struct broker_wal
         if (limit > self->polled.end) self->polled.end = walk->from.offset = limit;
         return false;
     }
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SKIP;
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SKIP;
     self->base.next = next_ordinal(self);
     broker_reader_stand_in(&self->base, &view);
     if (!entry->facts.is_chunk || broker_entry_is_last_chunk(&entry->facts))
-        sight = broker_reader_sees(&self->base, &view, entry->stored, &entry->facts,
-                                   entry->behind.compacted_ledger >= 0);
-    if (sight == BROKER_DISPATCH_WAIT) return false;
-    if (sight == BROKER_DISPATCH_SEND && !entry_take(self, &view, entry)) return false;
+        decision = broker_reader_sees(&self->base, &view, entry->stored, &entry->facts,
+                                      entry->behind.compacted_ledger >= 0);
+    if (decision == BROKER_DISPATCH_WAIT) return false;
+    if (decision == BROKER_DISPATCH_SEND && !entry_take(self, &view, entry)) return false;
     self->polled.end = entry->behind.point.offset;
     return true;
 }
 
 static void on_stepped(void *context, rt_err err) {
     struct broker_offset_reader *self = context;
-    if (self->chunks) rt_timer_after(&self->chunks->patience, CHUNKS_HOLD_MS * RT_NS_PER_MS);
+    if (self->chunks) rt_timer_after(&self->chunks->timeout, CHUNKS_HOLD_MS * RT_NS_PER_MS);
     if (self->polled.count) broker_offset_walk_mark(&self->walk);
     work_end(self, err && !self->must_seek ? BROKER_OFFSETS_UNREADABLE : BROKER_OFFSETS_OK);
 }

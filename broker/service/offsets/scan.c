@@ -44,7 +44,7 @@ struct broker_scan {
     size_t read_bytes;
     size_t refused_bytes;  // of the owner's last answer, if memory had no room for it
     unsigned failures;
-    uint64_t wait_end_ns, patience_end_ns;
+    uint64_t wait_end_ns, deadline_ns;
     struct broker_owner_poll local;
     struct broker_remote_call call;
     struct rt_timer timer;  // for the next attempt of a read, or else for dropping what was read
@@ -278,7 +278,7 @@ static void read_end(struct broker_scan *self, enum broker_offset_outcome outcom
 static void attempt_end(struct broker_scan *self, const struct broker_owner_result *result) {
     const enum broker_offset_outcome outcome = result->outcome;
     const bool is_stopping = broker_service_is_stopping(self->service);
-    const bool is_patient = !is_stopping && ms_until(self, self->patience_end_ns);
+    const bool is_patient = !is_stopping && ms_until(self, self->deadline_ns);
     rt_charge_end(&self->charge);
     self->polled = result->polled;
     if (!outcome || outcome == BROKER_OFFSETS_OUT_OF_RANGE) self->bounds = result->bounds;
@@ -351,8 +351,8 @@ void broker_scan_read(struct broker_scan *scan, const struct broker_scan_read *r
         scan->read_bytes = SMALL_READ_BYTES;
     scan->failures = 0;
     scan->wait_end_ns = now_ns + read->wait_ms * RT_NS_PER_MS;
-    scan->patience_end_ns = now_ns + BROKER_OWNER_PATIENCE_MS * RT_NS_PER_MS;
-    if (scan->patience_end_ns < scan->wait_end_ns) scan->patience_end_ns = scan->wait_end_ns;
+    scan->deadline_ns = now_ns + BROKER_OWNER_TIMEOUT_MS * RT_NS_PER_MS;
+    if (scan->deadline_ns < scan->wait_end_ns) scan->deadline_ns = scan->wait_end_ns;
     attempt_start(scan, 0);
 }
 

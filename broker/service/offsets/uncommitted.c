@@ -5,7 +5,7 @@
 
 #include "broker/names/mirrors.h"
 #include "broker/parts/offsets/offsets.h"
-#include "broker/service/offsets/lane.h"
+#include "broker/service/offsets/worker.h"
 #include "broker/service/rpc/remote.h"
 
 #define HANDLER "probe"
@@ -199,15 +199,17 @@ struct fetches {
 static struct fetches fetches_find(const struct broker_topic *topic,
                                    struct broker_client_key client, bool takes_any_host) {
     struct fetches found = {0};
-    for (const struct broker_lane_item *item = NULL; (item = broker_lane_item_next(topic, item));) {
-        const struct broker_poll_lane *lane = item->lane;
-        if (lane->client.id != client.id || (!takes_any_host && lane->client.host != client.host))
+    for (const struct broker_worker_item *item = NULL;
+         (item = broker_worker_item_next(topic, item));) {
+        const struct broker_poll_worker *worker = item->worker;
+        if (worker->client.id != client.id ||
+            (!takes_any_host && worker->client.host != client.host))
             continue;
         found.count++;
         found.progress += (uint64_t)item->offset;
         if (item->offset > found.offset) found.offset = item->offset;
         if (item->first_offset > found.first_offset) found.first_offset = item->first_offset;
-        if (lane->visited_ns > found.fetched_ns) found.fetched_ns = lane->visited_ns;
+        if (worker->visited_ns > found.fetched_ns) found.fetched_ns = worker->visited_ns;
     }
     return found;
 }

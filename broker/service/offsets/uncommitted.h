@@ -1,7 +1,7 @@
 // The lag of a Kafka group on a partition for which it has not committed, and so has no mirror
 // (broker/service/mirrors). A Fetch names no group. So the coordinator probes the partition again
 // and again, and names the client that has it. The owner then looks at the polls of that client.
-// All figures are those of the last probe. The owner stores nothing: the coordinator keeps its
+// All statistics are those of the last probe. The owner stores nothing: the coordinator keeps its
 // evidence for the next owner.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_UNCOMMITTED_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_UNCOMMITTED_H

@@ -8,7 +8,7 @@
 #include "meta/client/servers.h"
 #include "runtime/stream.h"
 
-enum { PATIENCE_MS = 3000, SERVERS_MAX = 32, ANSWER_SIZE_MAX = 128 << 10 };
+enum { TIMEOUT_MS = 3000, SERVERS_MAX = 32, ANSWER_SIZE_MAX = 128 << 10 };
 
 // One command to one server.
 struct question {
@@ -31,7 +31,7 @@ struct metadata_survey_run {
     struct rt_arena arena;
     struct server *servers;
     unsigned count, left;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     bool is_late;
 };
 
@@ -96,7 +96,7 @@ static void run_end(struct metadata_survey_run *run) {
         rt_buf_fini(&server->srvr.answer);
         rt_buf_fini(&server->hlth.answer);
     }
-    rt_timer_cancel(&run->patience);
+    rt_timer_cancel(&run->timeout);
     rt_arena_fini(&run->arena);
     rt_free(run);
     survey->run = NULL;
@@ -147,7 +147,7 @@ static void question_ask(struct server *server, struct question *question, const
     const struct broker_topics *topics = server->run->service->topics;
     const struct meta_security *security = topics->storage->access.sessions.options.security;
     const struct rt_stream_options streams = {.framing = RT_FRAMES_RAW,
-                                              .open_timeout_ms = PATIENCE_MS,
+                                              .open_timeout_ms = TIMEOUT_MS,
                                               .tls = security ? security->tls : NULL};
     *question = (struct question){.server = server, .word = word, .is_open = true};
     const char *scheme = streams.tls ? "tls+tcp" : "tcp";
@@ -157,8 +157,8 @@ static void question_ask(struct server *server, struct question *question, const
                  &streams);
 }
 
-static void on_patience(struct rt_timer *timer) {
-    struct metadata_survey_run *run = rt_container_of(timer, struct metadata_survey_run, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct metadata_survey_run *run = rt_container_of(timer, struct metadata_survey_run, timeout);
     run->is_late = true;
     if (run->left == 0) return run_end(run);
     for (unsigned i = 0; i < run->count; i++) {
@@ -190,10 +190,10 @@ void broker_metadata_survey_start(struct broker_metadata_survey *survey,
         at += size + (at[size] == ',');
     }
     run->left = run->count;
-    rt_timer_init(&run->patience, service->loop, on_patience, "broker.metadata_survey");
-    rt_timer_after(&run->patience, run->count ? PATIENCE_MS * RT_NS_PER_MS : 0);
+    rt_timer_init(&run->timeout, service->loop, on_timeout, "broker.metadata_survey");
+    rt_timer_after(&run->timeout, run->count ? TIMEOUT_MS * RT_NS_PER_MS : 0);
 }
 
 void broker_metadata_survey_cancel(struct broker_metadata_survey *survey) {
-    if (survey->run) rt_timer_after(&survey->run->patience, 0);
+    if (survey->run) rt_timer_after(&survey->run->timeout, 0);
 }

@@ -114,17 +114,17 @@ enum broker_dispatch_decision broker_reader_sees(struct broker_reader *reader,
                                                  const struct managed_entry *entry,
                                                  const struct broker_entry_facts *facts,
                                                  bool is_compacted) {
-    enum broker_dispatch_decision sight =
+    enum broker_dispatch_decision decision =
         facts->is_marker ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
-    for (uint64_t rows = reader->seeing_parts; rows && !sight; rows &= rows - 1) {
+    for (uint64_t rows = reader->seeing_parts; rows && !decision; rows &= rows - 1) {
         const struct broker_part_kind *kind = reader->topic->topics->parts[__builtin_ctzll(rows)];
         if ((is_compacted && !kind->filters_compacted) || !is_asked(reader, kind)) continue;
-        sight = kind->filter_entry(view, entry, facts);
-        if (sight && kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
-            sight = BROKER_DISPATCH_SEND;
+        decision = kind->filter_entry(view, entry, facts);
+        if (decision && kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
+            decision = BROKER_DISPATCH_SEND;
     }
-    reader->is_blocked = sight == BROKER_DISPATCH_WAIT;
-    return sight;
+    reader->is_blocked = decision == BROKER_DISPATCH_WAIT;
+    return decision;
 }
 
 // RATES AND MEMORY

@@ -64,7 +64,7 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (err == RT_ENOTFOUND) *size = 0;
     if (!err)
         *size = (int64_t)(managed_ledger_bytes_behind(wait->topic->log, 0) +
-                          broker_compaction_figures(wait->topic).ledger_bytes);
+                          broker_compaction_stats(wait->topic).ledger_bytes);
     rt_free(load);
     search->load_count--;
     topics_measure(&search->task);

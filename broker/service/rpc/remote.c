@@ -188,7 +188,7 @@ static rt_err client_ensure(struct broker_remote *remote, unsigned index, struct
     struct client_options options = replication_own_client_options(&remote->access);
     options.keep_alive_ms = KEEP_ALIVE_MS;
     options.operation_timeout_ms =
-        index < FIRST_BULK_CLIENT ? BROKER_REMOTE_PATIENCE_MS : BROKER_REMOTE_BULK_PATIENCE_MS;
+        index < FIRST_BULK_CLIENT ? BROKER_REMOTE_TIMEOUT_MS : BROKER_REMOTE_BULK_TIMEOUT_MS;
     return client_open(remote->service->loop, &options, &remote->clients[index], why);
 }
 

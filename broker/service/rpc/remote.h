@@ -11,10 +11,10 @@
 
 enum {
     BROKER_REMOTE_BYTES_MAX = 2 << 20,  // of a request, and of an answer
-    BROKER_REMOTE_PATIENCE_MS = 10000,  // for the answer of another broker
+    BROKER_REMOTE_TIMEOUT_MS = 10000,   // for the answer of another broker
     // The same for the answers of a handler with `is_bulk`.
     BROKER_REMOTE_BULK_BYTES_MAX = 65 << 20,
-    BROKER_REMOTE_BULK_PATIENCE_MS = 20000
+    BROKER_REMOTE_BULK_TIMEOUT_MS = 20000
 };
 
 // THE SIDE THAT ANSWERS. Loop: that of the machine or topic.

@@ -7,7 +7,7 @@ enum {
     POLL_MS = 2000,     // then a POLL is answered without output
     SILENCE_MS = 5000,  // then a client that has not polled again counts as gone
 };
-static_assert(2 * POLL_MS < BROKER_REMOTE_PATIENCE_MS, "an idle POLL does not time out");
+static_assert(2 * POLL_MS < BROKER_REMOTE_TIMEOUT_MS, "an idle POLL does not time out");
 
 void broker_stream_refuse(struct broker_remote_request *request, const char *why) {
     broker_remote_answer(request, &(struct broker_refusal){BROKER_REASON_OTHER, why},

@@ -17,7 +17,7 @@ static void topic_visit(struct broker_tenant_meter *meter, struct broker_topic *
     if (!tenant || !meter_measures(tenant, RT_QUOTA_STORED_BYTES)) return;
     uint64_t bytes =
         managed_ledger_is_shadow(topic->log) ? 0 : managed_ledger_bytes_behind(topic->log, 0);
-    meter_figure_add(&meter->sizes, &meter->arena, meter_key_of(topic->name.full), bytes);
+    meter_stat_add(&meter->sizes, &meter->arena, meter_key_of(topic->name.full), bytes);
     broker_tenant_storage_enforce(topic);
 }
 

@@ -107,7 +107,7 @@ static void meter_free(struct broker_tenant_meter *meter) {
 // After an error the tenants from `at` on have not been measured.
 static void round_end(struct broker_tenant_meter *meter, rt_err err) {
     uint64_t pause_ns = (rt_loop_now(meter->service->loop) - meter->began_ns) * PAUSES_A_ROUND;
-    bool has_work = meter->is_list_outdated || meter->has_figures_stored;
+    bool has_work = meter->is_list_outdated || meter->has_stats_stored;
     for (struct meter_tenant *at = meter->at; at; at = at->hh.next) {
         if (at->account) tenant_conclude(at, err);
     }
@@ -159,7 +159,7 @@ static void on_visited(struct broker_tenant_meter *meter, rt_err err) {
 
 static void on_tenants_read(struct broker_tenant_meter *meter, rt_err err) {
     struct rt_machine *machine = rt_loop_machine(meter->service->loop);
-    bool measures = meter->has_figures_stored;
+    bool measures = meter->has_stats_stored;
     for (struct meter_tenant *at = meter->tenants; at; at = at->hh.next) {
         at->used = (struct broker_tenant_amounts){{0}};
         if (!at->account && (at->is_asked || has_limits(at)))

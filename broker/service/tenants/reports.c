@@ -20,7 +20,7 @@
 enum { VERSION = 1, EMPTY_REPORT_SIZE = 2, REPORT_BYTES_MAX = 900 << 10, HELD_BITS_MAX = 56 };
 enum { STALE_PAUSES = 3 };
 
-// Returns whether the report has figures that go stale.
+// Returns whether the report has statistics that go stale.
 static bool report_write(const struct broker_tenant_meter *meter, struct rt_buf *report) {
     struct rt_writer w = rt_writer_into(report);
     bool goes_stale = false;
@@ -36,7 +36,7 @@ static bool report_write(const struct broker_tenant_meter *meter, struct rt_buf 
         rt_write_varint(&w, (uint64_t)bytes);
     }
     rt_write_varint(&w, 0);
-    for (const struct meter_figure *at = meter->sizes; at && report->size < REPORT_BYTES_MAX;
+    for (const struct meter_stat *at = meter->sizes; at && report->size < REPORT_BYTES_MAX;
          at = at->hh.next) {
         rt_write_be64(&w, at->key);
         rt_write_varint(&w, at->value);
@@ -58,7 +58,7 @@ void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report
     while (rt_reader_left(&r)) {
         uint64_t key = rt_read_be64(&r), bytes = rt_read_varint(&r);
         if (rt_reader_failed(&r) || bytes >> HELD_BITS_MAX) return;
-        meter_figure_add(&meter->sizes, &meter->arena, key, bytes);
+        meter_stat_add(&meter->sizes, &meter->arena, key, bytes);
     }
 }
 
@@ -137,7 +137,7 @@ static void next_read(struct broker_tenant_meter *meter) {
 
 static void on_stored(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
-    meter->has_figures_stored = err || meter->report.size > EMPTY_REPORT_SIZE;
+    meter->has_stats_stored = err || meter->report.size > EMPTY_REPORT_SIZE;
     if (err) rt_buf_clear(&meter->report);
     next_read(meter);
 }

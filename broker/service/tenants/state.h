@@ -26,7 +26,7 @@ struct meter_tenant {
 };
 
 // A number for a topic, by the hash of its full name. Items live in the arena of the round.
-struct meter_figure {
+struct meter_stat {
     UT_hash_handle hh;
     uint64_t key, value;
 };
@@ -58,13 +58,13 @@ struct broker_tenant_meter {
     bool is_in_round, is_hurried;
     char *broker_id;
     struct rt_buf report;     // as this broker has stored it
-    bool has_figures_stored;  // the stored report may have figures, which further rounds replace
+    bool has_stats_stored;    // the stored report may have statistics, which further rounds replace
     struct meter_reporter *reporters;  // uthash by name
 
     uint64_t began_ns;  // Of the round from here.
     meter_step_fn *then;
     struct meter_tenant *at;
-    struct meter_figure *sizes;  // the bytes of the topics that some broker has loaded
+    struct meter_stat *sizes;  // the bytes of the topics that some broker has loaded
     struct meta_record_op op;
     struct ledger_store_op ledger_op;
     struct rt_arena arena, scratch;  // `scratch` is for one operation
@@ -79,7 +79,7 @@ struct broker_tenant_meter {
         size_t count;
     } reading;
     struct meter_path *paths;         // that the walk over a tenant's records has yet to read
-    struct meter_figure *partitions;  // of that tenant's partitioned topics
+    struct meter_stat *partitions;    // of that tenant's partitioned topics
 };
 
 static inline struct broker_tenant_meter *meter_of_op(struct meta_record_op *op) {
@@ -108,26 +108,26 @@ static inline uint64_t meter_key_of(struct rt_bytes full_name) {
     return rt_siphash(0, 0, full_name);
 }
 
-static inline struct meter_figure *meter_figure_find(struct meter_figure *all, uint64_t key) {
-    struct meter_figure *figure = NULL;
-    HASH_FIND(hh, all, &key, sizeof(key), figure);
-    return figure;
+static inline struct meter_stat *meter_stat_find(struct meter_stat *all, uint64_t key) {
+    struct meter_stat *statistic = NULL;
+    HASH_FIND(hh, all, &key, sizeof(key), statistic);
+    return statistic;
 }
 
 // The first value for a key counts.
-static inline void meter_figure_add(struct meter_figure **all, struct rt_arena *arena, uint64_t key,
-                                    uint64_t value) {
-    if (meter_figure_find(*all, key)) return;
-    struct meter_figure *figure = rt_arena_alloc(arena, sizeof(*figure));
-    *figure = (struct meter_figure){.key = key, .value = value};
-    HASH_ADD(hh, *all, key, sizeof(figure->key), figure);
+static inline void meter_stat_add(struct meter_stat **all, struct rt_arena *arena, uint64_t key,
+                                  uint64_t value) {
+    if (meter_stat_find(*all, key)) return;
+    struct meter_stat *statistic = rt_arena_alloc(arena, sizeof(*statistic));
+    *statistic = (struct meter_stat){.key = key, .value = value};
+    HASH_ADD(hh, *all, key, sizeof(statistic->key), statistic);
 }
 
 // tenant_list.c. Finds or adds a tenant; ends one, whose limits then hold no more.
 struct meter_tenant *meter_tenant_get(struct broker_tenant_meter *meter, struct rt_bytes name);
 void meter_tenant_free(struct meter_tenant *tenant);
 
-// reports.c. Adds a report to the figures of the round; of a stale one only its topics.
+// reports.c. Adds a report to the statistics of the round; of a stale one only its topics.
 void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report, bool is_stale);
 // Forgets the brokers whose report was last read before that time.
 void meter_reporters_forget(struct broker_tenant_meter *meter, uint64_t before_ns);

@@ -76,7 +76,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!path->is_partitioned) return log_add(meter);
     uint32_t count = broker_partitions_read(op->data).count;
     meter->at->used.of[RT_QUOTA_TOPICS] += count ? count : 1;
-    meter_figure_add(&meter->partitions, &meter->arena, path->key, count);
+    meter_stat_add(&meter->partitions, &meter->arena, path->key, count);
     walk_continue(meter);
 }
 
@@ -86,7 +86,7 @@ static bool is_counted_as_partition(struct broker_tenant_meter *meter,
                                     const struct broker_name *name) {
     if (name->partition < 0) return false;
     size_t suffix_size = name->local.size - broker_name_base_local(name).size;
-    const struct meter_figure *whole = meter_figure_find(
+    const struct meter_stat *whole = meter_stat_find(
         meter->partitions, meter_key_of(RT_BYTES(name->full.data, name->full.size - suffix_size)));
     return whole && (uint64_t)name->partition < whole->value;
 }
@@ -100,7 +100,7 @@ static bool topic_add(struct broker_tenant_meter *meter, struct meter_path *path
     path->key = meter_key_of(full);
     if (path->is_partitioned) return true;
     tenant->used.of[RT_QUOTA_TOPICS] += !is_counted_as_partition(meter, &name);
-    const struct meter_figure *size = meter_figure_find(meter->sizes, path->key);
+    const struct meter_stat *size = meter_stat_find(meter->sizes, path->key);
     if (size) meter_use_add(tenant, RT_QUOTA_STORED_BYTES, size->value);
     return !size && meter_measures(tenant, RT_QUOTA_STORED_BYTES);
 }

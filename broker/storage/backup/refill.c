@@ -177,7 +177,7 @@ static void fills_start(struct backup_refill_state *self) {
                                               .booked = booked,
                                               .pause_ns = pause_ns,
                                               .shape = self->refill->shape,
-                                              .wish = backup_note_wish,
+                                              .preference = backup_note_preference,
                                               .done = on_filled},
                                      .state = self,
                                      .is_busy = true};

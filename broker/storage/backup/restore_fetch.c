@@ -6,7 +6,7 @@
 #include "runtime/mem.h"
 #include "runtime/text/time_text.h"
 
-enum { FOLDER_PATIENCE_MS = 3000 };
+enum { FOLDER_TIMEOUT_MS = 3000 };
 
 // THE END
 
@@ -261,7 +261,8 @@ void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop) {
     if (!err && self->instance && !backup_instance_is_valid(self->instance))
         err = rt_why_set(&self->why, RT_EINVAL, "an instance id has letters, digits and hyphens");
     // An empty folder looks like a share that is not mounted, and would be tried for long.
-    if (!err && self->place.settings.folder) self->place.settings.patience_ms = FOLDER_PATIENCE_MS;
+    if (!err && self->place.settings.folder)
+        self->place.settings.wait_timeout_ms = FOLDER_TIMEOUT_MS;
     if (!err) err = object_store_open(loop, &self->place.settings, &self->place.store, &self->why);
     if (err) return fetch_end(self, err, NULL);
     objects_list(self, BACKUP_MANIFESTS, self->instance, on_manifests);

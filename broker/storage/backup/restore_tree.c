@@ -281,10 +281,11 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
 static rt_err ledger_make(struct tree *self, const struct backup_ledger *ledger,
                           struct proto_ledger_metadata metadata) {
     struct backup_restored *restored = &self->restore->restored;
-    struct ledger_wish wish = {metadata.write_quorum, metadata.ack_quorum};
+    struct ledger_preference preference = {metadata.write_quorum, metadata.ack_quorum};
     char path[PROTO_LEDGER_PATH_SIZE];
-    if (ledger_is_archived(&metadata)) wish = backup_note_wish(ledger_archive_note(&metadata));
-    backup_note_write(wish, ledger, &self->data);
+    if (ledger_is_archived(&metadata))
+        preference = backup_note_preference(ledger_archive_note(&metadata));
+    backup_note_write(preference, ledger, &self->data);
     ledger_archive_describe(&metadata, backup_ledger_entries(ledger), ledger->length,
                             rt_arena_copy(&self->arena, rt_buf_bytes(&self->data)), &self->arena);
     rt_buf_clear(&self->data);

@@ -88,12 +88,12 @@ rt_err backup_restored_place(const struct backup_restored *restored, struct back
 
 // NOTES
 
-void backup_note_write(struct ledger_wish wish, const struct backup_ledger *ledger,
+void backup_note_write(struct ledger_preference preference, const struct backup_ledger *ledger,
                        struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);
     rt_write_u8(&w, ledger->key ? NOTE_SEALED : NOTE_CLEAR);
-    rt_write_u8(&w, (uint8_t)wish.write_quorum);
-    rt_write_u8(&w, (uint8_t)wish.ack_quorum);
+    rt_write_u8(&w, (uint8_t)preference.write_quorum);
+    rt_write_u8(&w, (uint8_t)preference.ack_quorum);
     if (ledger->key) {
         const struct backup_key key = backup_ledger_key(ledger);
         rt_write_bytes(&w, RT_BYTES(key.bytes, sizeof(key.bytes)));
@@ -114,9 +114,9 @@ bool backup_note_key(struct rt_bytes note, struct backup_key *key) {
     return is_sealed(note);
 }
 
-struct ledger_wish backup_note_wish(struct rt_bytes note) {
-    if (!is_known(note) || note.data[1] > LEDGER_ENSEMBLE_MAX) return (struct ledger_wish){0};
-    return (struct ledger_wish){note.data[1], note.data[2]};
+struct ledger_preference backup_note_preference(struct rt_bytes note) {
+    if (!is_known(note) || note.data[1] > LEDGER_ENSEMBLE_MAX) return (struct ledger_preference){0};
+    return (struct ledger_preference){note.data[1], note.data[2]};
 }
 
 bool backup_note_find(struct rt_bytes note, int64_t entry, struct backup_piece *piece) {

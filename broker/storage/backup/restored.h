@@ -49,9 +49,9 @@ rt_err backup_restored_place(const struct backup_restored *restored, struct back
                              struct rt_arena *arena, struct backup_place *place,
                              struct rt_why *why);
 
-void backup_note_write(struct ledger_wish wish, const struct backup_ledger *ledger,
+void backup_note_write(struct ledger_preference preference, const struct backup_ledger *ledger,
                        struct rt_buf *out);
-struct ledger_wish backup_note_wish(struct rt_bytes note);  // none if it is invalid
+struct ledger_preference backup_note_preference(struct rt_bytes note);  // none if it is invalid
 // Returns false if the pieces are not sealed.
 bool backup_note_key(struct rt_bytes note, struct backup_key *key);
 // Finds the piece with this entry. False: there is none, or the note is invalid.

@@ -11,8 +11,8 @@ enum {
     GETS_MAX = 16,
     IDLE_MS = 30000,
     CACHE_BYTES_MAX = 64 << 20,
-    CACHE_SHARE = 16,   // at most this part of the machine's memory, for all loops together
-    PATIENCE_MS = 5000  // readers try again, and a topic that closes waits for its reads
+    CACHE_SHARE = 16,  // at most this part of the machine's memory, for all loops together
+    TIMEOUT_MS = 5000  // readers try again, and a topic that closes waits for its reads
 };
 
 struct backup_source {
@@ -201,7 +201,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (!err) err = backup_restored_decode(op->data, &self->arena, &self->restored, why);
     if (!err)
         err = backup_restored_place(&self->restored, self->login, &self->arena, &self->place, why);
-    self->place.settings.patience_ms = PATIENCE_MS;
+    self->place.settings.wait_timeout_ms = TIMEOUT_MS;
     if (!err) err = object_store_open(self->loop, &self->place.settings, &self->place.store, why);
     if (!err) return gets_start(self);
     problem_log(self);

@@ -212,11 +212,11 @@ void managed_ledger_roll(struct managed_ledger *ledger) {
 void managed_ledger_replicate_by(struct managed_ledger *ledger,
                                  const struct ledger_recipe *wanted) {
     struct ledger_recipe *recipe = &ledger->options.recipe;
-    bool has_changed = wanted->wish.write_quorum != recipe->wish.write_quorum ||
-                       wanted->wish.ack_quorum != recipe->wish.ack_quorum ||
+    bool has_changed = wanted->preference.write_quorum != recipe->preference.write_quorum ||
+                       wanted->preference.ack_quorum != recipe->preference.ack_quorum ||
                        wanted->isolation != recipe->isolation;
     recipe->shape = wanted->shape;
-    recipe->wish = wanted->wish;
+    recipe->preference = wanted->preference;
     recipe->isolation = wanted->isolation;
     if (has_changed && ledger->current) managed_ledger_roll(ledger);
 }

@@ -13,7 +13,7 @@ bool managed_ledger_can_have_acks(const struct managed_ledger *ledger, unsigned 
 // If no such ledger can be created, the pending appends fail. Later ledgers have the quorum too,
 // until there are too few bookies for it.
 void managed_ledger_demand_acks(struct managed_ledger *ledger, unsigned count);
-// Takes shape, wish and isolation for later ledgers. If one of the last two has changed, the
+// Takes shape, preference and isolation for later ledgers. If one of the last two has changed, the
 // current ledger counts as full.
 void managed_ledger_replicate_by(struct managed_ledger *ledger, const struct ledger_recipe *wanted);
 

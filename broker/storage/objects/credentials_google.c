@@ -117,7 +117,7 @@ static void look_account(struct credentials *credentials) {
 }
 
 // THE METADATA SERVICE. Elsewhere its name is unknown, so a failure means that there is none,
-// unless the service itself asks for patience.
+// unless the service itself asks for a later retry.
 
 static void instance_answered(struct credentials *credentials, rt_err err) {
     if (!err) {

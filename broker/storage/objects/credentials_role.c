@@ -213,7 +213,7 @@ const struct credential_source credential_source_container = {"the container's r
 
 // THE METADATA SERVICE OF AN INSTANCE: a token, the name of the role, then its credentials. Outside
 // of instances nothing answers, so a failure before the role is known means that there is none,
-// unless the service itself asks for patience.
+// unless the service itself asks for a later retry.
 
 #define ROLES_PATH "/latest/meta-data/iam/security-credentials/"
 

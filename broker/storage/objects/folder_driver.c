@@ -182,7 +182,7 @@ static rt_err folder_open(struct object_store *store, const struct object_store_
     for (size_t end = strlen(path); end > 1 && path[end - 1] == '/'; end--)
         store->bucket[end - 1] = '\0';
     folder->path = rt_strdup(store->bucket);
-    folder->timeout_ns = 2 * store->patience_ns;
+    folder->timeout_ns = 2 * store->wait_timeout_ns;
     return RT_OK;
 }
 

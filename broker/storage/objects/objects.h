@@ -35,7 +35,7 @@ struct object_store_settings {
     bool bucket_in_host;              // https://bucket.host/key instead of https://host/bucket/key
     const char *folder;               // of "filesystem": it must exist; "file:///mnt/x" or "/mnt/x"
     size_t part_bytes;  // [8 MiB] of an upload; a put needs the memory of three. Not visible later.
-    uint64_t patience_ms;  // [30 s] how long one request is retried
+    uint64_t wait_timeout_ms;  // [30 s] how long one request is retried
 };
 
 // Checks the settings; no request is sent yet.

@@ -121,12 +121,12 @@ static uint64_t pause_draw(struct object_request *request) {
     return pause_ns / 2 + rt_random_below(random, pause_ns / 2 + 1);
 }
 
-// A single try of an upload's part or end can take longer than the patience, and its failure would
+// A single try of an upload's part or end can take longer than the timeout, and its failure would
 // cost the whole upload.
-static bool is_out_of_patience(const struct object_request *request, uint64_t then_ns) {
+static bool is_timed_out(const struct object_request *request, uint64_t then_ns) {
     bool is_long = request->verb == OBJECT_UPLOAD_PART || request->verb == OBJECT_UPLOAD_FINISH;
     if (is_long && request->tries == 1) return false;
-    return then_ns - request->since_ns > request->store->patience_ns;
+    return then_ns - request->since_ns > request->store->wait_timeout_ns;
 }
 
 void object_request_answered(struct object_request *request, rt_err err) {
@@ -136,7 +136,7 @@ void object_request_answered(struct object_request *request, rt_err err) {
     if (err && request->canceled) err = RT_ECANCELED;
     uint64_t pause_ns = may_pass(err) ? pause_draw(request) : 0;
     if (!may_pass(err) || request->store->closed ||
-        is_out_of_patience(request, rt_loop_now(loop) + pause_ns)) {
+        is_timed_out(request, rt_loop_now(loop) + pause_ns)) {
         request_end(request, err);
         return;
     }

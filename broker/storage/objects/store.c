@@ -9,7 +9,7 @@ static const struct object_driver *const drivers[] = {&object_driver_aliyun, &ob
                                                       &object_driver_s3,     &object_driver_azure,
                                                       &object_driver_google, &object_driver_folder};
 
-enum { PATIENCE_DEFAULT_MS = 30000 };
+enum { TIMEOUT_DEFAULT_MS = 30000 };
 
 static const struct object_driver *driver_find(const char *name) {
     for (size_t i = 0; name && i < sizeof(drivers) / sizeof(drivers[0]); i++) {
@@ -34,8 +34,8 @@ rt_err object_store_open(struct rt_loop *loop, const struct object_store_setting
     made->loop = loop;
     made->driver = driver;
     made->part_bytes = settings->part_bytes ? settings->part_bytes : OBJECT_PART_DEFAULT;
-    made->patience_ns =
-        (settings->patience_ms ? settings->patience_ms : PATIENCE_DEFAULT_MS) * RT_NS_PER_MS;
+    made->wait_timeout_ns =
+        (settings->wait_timeout_ms ? settings->wait_timeout_ms : TIMEOUT_DEFAULT_MS) * RT_NS_PER_MS;
     rt_list_init(&made->requests);
     rt_err err = driver->open(made, settings, why);
     if (err) {

@@ -2,7 +2,7 @@
 // send them.
 //
 // An operation of objects.h consists of requests. request.c repeats a request until it succeeds,
-// its error is final, or the store's patience has ended; a driver makes one try.
+// its error is final, or the store's timeout has expired; a driver makes one try.
 #ifndef GEMINGA_BROKER_STORAGE_OBJECTS_STORE_H
 #define GEMINGA_BROKER_STORAGE_OBJECTS_STORE_H
 
@@ -91,7 +91,7 @@ struct object_store {
     const struct object_driver *driver;
     char *bucket;  // or folder; for messages
     size_t part_bytes;
-    uint64_t patience_ns;
+    uint64_t wait_timeout_ns;
     void *state;              // the driver's
     struct rt_list requests;  // in flight or waiting for their next try
     unsigned busy;            // puts that have not ended, and callbacks that are running

@@ -194,7 +194,7 @@ static void record_take(struct offload_custody *self, const struct meta_record_o
     self->version = op->version;
     offload_custody_record_seen(self, self->record);
     if (!self->is_read) {
-        rt_timer_after(&self->patience, GREETING_MS * RT_NS_PER_MS);
+        rt_timer_after(&self->timeout, GREETING_MS * RT_NS_PER_MS);
         greeting_begin(self);
     }
     self->is_read = true;
@@ -233,12 +233,12 @@ static void retry_fire(struct rt_timer *timer) {
 
 static void greeting_end(struct offload_custody *self) {
     self->is_greeted = true;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     state_settle(self);
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    greeting_end(rt_container_of(timer, struct offload_custody, patience));
+static void timeout_fire(struct rt_timer *timer) {
+    greeting_end(rt_container_of(timer, struct offload_custody, timeout));
 }
 
 // A rival's claim changes the record, and the state follows that.
@@ -352,7 +352,7 @@ static void storage_closes(struct offload_leftover *leftover) {
     struct offload_custody *self = rt_container_of(leftover, struct offload_custody, leftover);
     rt_list_remove(&leftover->link);
     rt_timer_cancel(&self->retry);
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     rt_timer_cancel(&self->period);
     meta_records_unwatch(self->storage->records, &self->watch);
     if (self->is_reading) meta_record_cancel(&self->op);
@@ -376,7 +376,7 @@ void offload_custody_open(struct offload_storage *storage, const char *home, uin
     rt_list_init(&self->followed);
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
     rt_timer_init(&self->retry, storage->loop, retry_fire, "offload.custody_retry");
-    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.custody_greeting");
+    rt_timer_init(&self->timeout, storage->loop, timeout_fire, "offload.custody_greeting");
     rt_timer_init(&self->period, storage->loop, period_fire, "offload.custody");
     period_fire(&self->period);
     record_read(self);

@@ -12,7 +12,7 @@
 #include "broker/storage/offload/custody_internal.h"
 
 // For each step on the metadata, and for one while the storage closes.
-enum { PATIENCE_MS = 30000, CLOSING_PATIENCE_MS = 1000 };
+enum { TIMEOUT_MS = 30000, CLOSING_TIMEOUT_MS = 1000 };
 
 struct round {
     struct offload_custody *custody;
@@ -30,7 +30,7 @@ struct round {
     rt_err store_err;  // why the claim is not known
     struct rt_why why;
     struct meta_record_op op;
-    struct rt_timer patience;  // armed while `op` is under way
+    struct rt_timer timeout;  // armed while `op` is under way
     struct offload_leftover leftover;
     struct object_get get;
     struct object_put put;
@@ -69,24 +69,24 @@ static void round_end(struct round *self, rt_err err) {
 
 static struct meta_records *step_begin(struct round *self) {
     struct offload_storage *storage = self->custody->storage;
-    uint64_t limit_ms = storage->closed ? CLOSING_PATIENCE_MS : PATIENCE_MS;
-    rt_timer_after(&self->patience, limit_ms * RT_NS_PER_MS);
+    uint64_t limit_ms = storage->closed ? CLOSING_TIMEOUT_MS : TIMEOUT_MS;
+    rt_timer_after(&self->timeout, limit_ms * RT_NS_PER_MS);
     return storage->records;
 }
 
 static struct round *step_end(struct meta_record_op *op) {
     struct round *self = rt_container_of(op, struct round, op);
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     return self;
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    meta_record_cancel(&rt_container_of(timer, struct round, patience)->op);
+static void timeout_fire(struct rt_timer *timer) {
+    meta_record_cancel(&rt_container_of(timer, struct round, timeout)->op);
 }
 
 static void storage_closes(struct offload_leftover *leftover) {
     struct round *self = rt_container_of(leftover, struct round, leftover);
-    if (rt_timer_is_armed(&self->patience)) step_begin(self);
+    if (rt_timer_is_armed(&self->timeout)) step_begin(self);
 }
 
 // Callers take some errors of a store for answers, so the metadata's own are not passed on.
@@ -332,7 +332,7 @@ static struct round *round_need(const struct offload_custody_ask *ask) {
     rt_list_init(&self->later);
     rt_list_push_back(&custody->rounds, &self->link);
     rt_list_push_back(&storage->leftovers, &self->leftover.link);
-    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.custody_step");
+    rt_timer_init(&self->timeout, storage->loop, timeout_fire, "offload.custody_step");
     rt_task_init(&self->task, round_begin, "offload.custody_round");
     rt_defer(storage->loop, &self->task);
     offload_storage_hold(storage);

@@ -28,7 +28,7 @@ struct offload_custody {
     struct meta_client_watch watch;
     struct rt_arena arena;
     struct offload_identities identities;
-    struct rt_timer retry, patience, period;
+    struct rt_timer retry, timeout, period;
     struct rt_list watches, followed;
     struct offload_leftover leftover;
 };

@@ -10,13 +10,13 @@
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/digest/siphash.h"
 
-// Objects that are examined at a time, and the time for one page of the store. A lane that has
+// Objects that are examined at a time, and the time for one page of the store. A worker that has
 // begun when the time is over goes on for as long as the store repeats its request.
-enum { LANES = 16, PAGE_MS = 20000 };
+enum { WORKERS = 16, PAGE_MS = 20000 };
 // The orphans of a page wait together for a standby, for so many further passes.
 enum { PASSES_MAX = 5, PASS_PAUSE_MS = 1000 };
 
-struct lane {
+struct worker {
     struct offload_scan *scan;
     struct offload_scan_object *object;
     struct rt_arena arena;  // for one object
@@ -36,41 +36,42 @@ bool offload_scan_is_orphan(const struct offload_scan_object *object) {
 
 // ONE OBJECT: its metadata, then the record of its topic, then the deletion
 
-static void lane_next(struct lane *lane);
+static void worker_next(struct worker *worker);
 
-static void object_end(struct lane *lane, enum offload_scan_status status, const char *reason) {
-    lane->object->status = status;
-    lane->object->reason = rt_arena_text(&lane->scan->arena, rt_bytes_of(reason));
-    lane_next(lane);
+static void object_end(struct worker *worker, enum offload_scan_status status, const char *reason) {
+    worker->object->status = status;
+    worker->object->reason = rt_arena_text(&worker->scan->arena, rt_bytes_of(reason));
+    worker_next(worker);
 }
 
 static void on_deleted(struct object_delete *delete, rt_err err) {
-    struct lane *lane = rt_container_of(delete, struct lane, delete);
-    struct offload_guard *guard = lane->scan->context->offload->guard;
-    if (guard && !err) guard->forget(guard, lane->permit.id);
-    lane->object->is_deleted = !err;
-    object_end(lane, lane->object->status, err ? delete->why.text : "");
+    struct worker *worker = rt_container_of(delete, struct worker, delete);
+    struct offload_guard *guard = worker->scan->context->offload->guard;
+    if (guard && !err) guard->forget(guard, worker->permit.id);
+    worker->object->is_deleted = !err;
+    object_end(worker, worker->object->status, err ? delete->why.text : "");
 }
 
 static void on_permit(struct offload_permit *permit, rt_err err) {
-    struct lane *lane = rt_container_of(permit, struct lane, permit);
-    struct offload_scan_object *object = lane->object;
+    struct worker *worker = rt_container_of(permit, struct worker, permit);
+    struct offload_scan_object *object = worker->object;
     object->awaits_standby = err == RT_EBUSY;
-    lane->scan->awaits_standby |= object->awaits_standby;
+    worker->scan->awaits_standby |= object->awaits_standby;
     if (err)
-        return object_end(lane, object->status,
+        return object_end(worker, object->status,
                           object->awaits_standby
                               ? "the standby may still name it; try again when it has caught up"
                               : "it cannot be read whether a standby names it");
-    lane->delete = (struct object_delete){.keys = &object->key, .key_count = 1, .done = on_deleted};
-    object_delete(lane->scan->store, &lane->delete);
+    worker->delete =
+        (struct object_delete){.keys = &object->key, .key_count = 1, .done = on_deleted};
+    object_delete(worker->scan->store, &worker->delete);
 }
 
-static void orphan_delete(struct lane *lane) {
-    struct offload_guard *guard = lane->scan->context->offload->guard;
-    lane->permit = (struct offload_permit){.id = rt_siphash(0, 0, rt_bytes_of(lane->object->key)),
-                                           .done = on_permit};
-    guard ? guard->ask(guard, &lane->permit) : on_permit(&lane->permit, RT_OK);
+static void orphan_delete(struct worker *worker) {
+    struct offload_guard *guard = worker->scan->context->offload->guard;
+    worker->permit = (struct offload_permit){
+        .id = rt_siphash(0, 0, rt_bytes_of(worker->object->key)), .done = on_permit};
+    guard ? guard->ask(guard, &worker->permit) : on_permit(&worker->permit, RT_OK);
 }
 
 static bool is_old(const struct offload_scan *scan, const struct offload_scan_object *object) {
@@ -80,105 +81,109 @@ static bool is_old(const struct offload_scan *scan, const struct offload_scan_ob
 }
 
 static bool page_is_wanted(struct broker_ledger_walk *walk, const struct broker_page *page) {
-    const struct offload_scan_object *object = rt_container_of(walk, struct lane, walk)->object;
+    const struct offload_scan_object *object = rt_container_of(walk, struct worker, walk)->object;
     if (!offload_scan_is_orphan(object)) return false;
     return (page->first_ledger <= object->ledger && object->ledger <= page->last_ledger) ||
            offload_page_borrows(page);
 }
 
 static void rows_compare(struct broker_ledger_walk *walk, const struct proto_ml_info *rows) {
-    struct lane *lane = rt_container_of(walk, struct lane, walk);
-    struct offload_scan_object *object = lane->object;
-    const struct proto_ml_ledger *item = offload_attempt_find(rows, lane->uid_msb, lane->uid_lsb);
+    struct worker *worker = rt_container_of(walk, struct worker, walk);
+    struct offload_scan_object *object = worker->object;
+    const struct proto_ml_ledger *item =
+        offload_attempt_find(rows, worker->uid_msb, worker->uid_lsb);
     if (item)
         object->status = item->offload.complete ? OFFLOAD_SCAN_NAMED : OFFLOAD_SCAN_UNFINISHED;
     for (size_t i = 0; i < rows->ledger_count && object->status == OFFLOAD_SCAN_NO_LEDGER; i++) {
         if (rows->ledgers[i].ledger != object->ledger) continue;
         object->status = OFFLOAD_SCAN_OTHER_ATTEMPT;
-        lane->is_needed = !rows->ledgers[i].offload.complete;
+        worker->is_needed = !rows->ledgers[i].offload.complete;
     }
 }
 
 static void on_guard(struct broker_kept_guard *guard, bool spares) {
-    struct lane *lane = rt_container_of(guard, struct lane, guard);
-    struct offload_scan *scan = lane->scan;
+    struct worker *worker = rt_container_of(guard, struct worker, guard);
+    struct offload_scan *scan = worker->scan;
     if (spares)
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "a deleted topic that is kept may need it");
-    if (!scan->deletes || !is_old(scan, lane->object))
-        return object_end(lane, lane->object->status, "");
-    if (lane->is_needed)  // metadata that were put back may not know that it left the bookies
-        return object_end(lane, lane->object->status,
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "a deleted topic that is kept may need it");
+    if (!scan->deletes || !is_old(scan, worker->object))
+        return object_end(worker, worker->object->status, "");
+    if (worker->is_needed)  // metadata that were put back may not know that it left the bookies
+        return object_end(worker, worker->object->status,
                           "its ledger is not offloaded, so it may be the only copy");
-    if (lane->object->modified_ms < scan->founded_ms)
-        return object_end(lane, lane->object->status,
+    if (worker->object->modified_ms < scan->founded_ms)
+        return object_end(worker, worker->object->status,
                           "it is older than the metadata of this cluster");
-    if (lane->is_unproven && !scan->deletes_older)
-        return object_end(lane, lane->object->status,
+    if (worker->is_unproven && !scan->deletes_older)
+        return object_end(worker, worker->object->status,
                           "it is older than the identities of clusters, and may be another's");
-    orphan_delete(lane);
+    orphan_delete(worker);
 }
 
 static void on_walked(struct broker_ledger_walk *walk, rt_err err) {
-    struct lane *lane = rt_container_of(walk, struct lane, walk);
+    struct worker *worker = rt_container_of(walk, struct worker, walk);
     if (err == RT_ECORRUPT || (!err && walk->is_blank))
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the topic's record is damaged");
     if (err && err != RT_ENOTFOUND)
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
-    if (!offload_scan_is_orphan(lane->object)) return object_end(lane, lane->object->status, "");
-    broker_kept_guard_ask(&lane->guard, walk->path, true, on_guard);
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the topic's record cannot be read");
+    if (!offload_scan_is_orphan(worker->object))
+        return object_end(worker, worker->object->status, "");
+    broker_kept_guard_ask(&worker->guard, walk->path, true, on_guard);
 }
 
 static void on_guard_begun(struct broker_kept_guard *guard, bool spares) {
-    struct lane *lane = rt_container_of(guard, struct lane, guard);
-    if (spares) return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "the metadata cannot be read");
-    broker_ledger_walk_start(&lane->walk);
+    struct worker *worker = rt_container_of(guard, struct worker, guard);
+    if (spares) return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "the metadata cannot be read");
+    broker_ledger_walk_start(&worker->walk);
 }
 
-static void topic_walk(struct lane *lane, const char *path) {
-    lane->object->status = OFFLOAD_SCAN_NO_LEDGER;
-    lane->is_needed = false;
-    lane->walk = (struct broker_ledger_walk){.records = lane->scan->context->records,
-                                             .path = path,
-                                             .wants = page_is_wanted,
-                                             .visit = rows_compare,
-                                             .done = on_walked};
-    if (lane->guard.records) return broker_ledger_walk_start(&lane->walk);
-    broker_kept_guard_begin(&lane->guard, lane->walk.records, on_guard_begun);
+static void topic_walk(struct worker *worker, const char *path) {
+    worker->object->status = OFFLOAD_SCAN_NO_LEDGER;
+    worker->is_needed = false;
+    worker->walk = (struct broker_ledger_walk){.records = worker->scan->context->records,
+                                               .path = path,
+                                               .wants = page_is_wanted,
+                                               .visit = rows_compare,
+                                               .done = on_walked};
+    if (worker->guard.records) return broker_ledger_walk_start(&worker->walk);
+    broker_kept_guard_begin(&worker->guard, worker->walk.records, on_guard_begun);
 }
 
 // The names come from the metadata of the object, so they may be any text.
 static void on_metadata(struct object_get *get, rt_err err) {
-    struct lane *lane = rt_container_of(get, struct lane, get);
-    const struct managed_context *context = lane->scan->context;
-    if (err == RT_ENOTFOUND) return object_end(lane, OFFLOAD_SCAN_GONE, "");
-    if (err) return object_end(lane, OFFLOAD_SCAN_UNKNOWN, get->why.text);
+    struct worker *worker = rt_container_of(get, struct worker, get);
+    const struct managed_context *context = worker->scan->context;
+    if (err == RT_ENOTFOUND) return object_end(worker, OFFLOAD_SCAN_GONE, "");
+    if (err) return object_end(worker, OFFLOAD_SCAN_UNKNOWN, get->why.text);
     const char *cluster = object_get_field(get, "pulsarclustername");
     const char *topic = object_get_field(get, "managedledgername");
     if (!cluster || !topic)
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "its metadata names no cluster or no topic");
-    lane->object->topic = rt_arena_text(&lane->scan->arena, rt_bytes_of(topic));
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN,
+                          "its metadata names no cluster or no topic");
+    worker->object->topic = rt_arena_text(&worker->scan->arena, rt_bytes_of(topic));
     const char *instance = object_get_field(get, OFFLOAD_INSTANCE_FIELD);
-    lane->object->cluster = rt_arena_text(&lane->scan->arena, rt_bytes_of(cluster));
-    if (instance) lane->object->instance = rt_arena_text(&lane->scan->arena, rt_bytes_of(instance));
+    worker->object->cluster = rt_arena_text(&worker->scan->arena, rt_bytes_of(cluster));
+    if (instance)
+        worker->object->instance = rt_arena_text(&worker->scan->arena, rt_bytes_of(instance));
     if (strcmp(cluster, context->offload->cluster) != 0)
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN,
-                          rt_arena_print(&lane->arena, "it belongs to the cluster %s", cluster));
-    const char *own = lane->scan->identities.cluster;
-    lane->is_unproven = !instance && *own;
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN,
+                          rt_arena_print(&worker->arena, "it belongs to the cluster %s", cluster));
+    const char *own = worker->scan->identities.cluster;
+    worker->is_unproven = !instance && *own;
     if (instance && strcmp(instance, own) != 0 &&
         !offload_custody_inherits(context->offload, rt_bytes_of(instance)))
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN,
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN,
                           "it belongs to another cluster or installation of the same name");
-    const char *path = rt_arena_print(&lane->arena, "/managed-ledgers/%s", lane->object->topic);
+    const char *path = rt_arena_print(&worker->arena, "/managed-ledgers/%s", worker->object->topic);
     if (proto_zk_path_check(rt_bytes_of(path)))
-        return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "its metadata has no valid topic name");
-    topic_walk(lane, path);
+        return object_end(worker, OFFLOAD_SCAN_UNKNOWN, "its metadata has no valid topic name");
+    topic_walk(worker, path);
 }
 
-// LANES
+// WORKERS
 
-static void lanes_drop(struct offload_scan *scan) {
-    if (--scan->lanes) return;
+static void workers_drop(struct offload_scan *scan) {
+    if (--scan->workers) return;
     if (scan->awaits_standby && !scan->is_late && scan->passes++ < PASSES_MAX)
         return rt_timer_after(&scan->again, PASS_PAUSE_MS * RT_NS_PER_MS);
     rt_timer_cancel(&scan->deadline);
@@ -186,41 +191,41 @@ static void lanes_drop(struct offload_scan *scan) {
     scan->done(scan, RT_OK);
 }
 
-static void lane_next(struct lane *lane) {
-    struct offload_scan *scan = lane->scan;
-    rt_arena_fini(&lane->arena);
-    lane->arena = (struct rt_arena){0};
+static void worker_next(struct worker *worker) {
+    struct offload_scan *scan = worker->scan;
+    rt_arena_fini(&worker->arena);
+    worker->arena = (struct rt_arena){0};
     while (scan->at < scan->count) {
-        lane->object = &scan->objects[scan->at++];
-        if (lane->object->awaits_standby && !scan->is_late) return orphan_delete(lane);
+        worker->object = &scan->objects[scan->at++];
+        if (worker->object->awaits_standby && !scan->is_late) return orphan_delete(worker);
         if (scan->passes) continue;
-        bool is_ledger = offload_key_parse(lane->object->key, &lane->uid_msb, &lane->uid_lsb,
-                                           &lane->object->ledger);
-        lane->object->reason = !is_ledger ? "its name is not that of an offloaded ledger"
-                                          : "there was no time to look at it";
+        bool is_ledger = offload_key_parse(worker->object->key, &worker->uid_msb, &worker->uid_lsb,
+                                           &worker->object->ledger);
+        worker->object->reason = !is_ledger ? "its name is not that of an offloaded ledger"
+                                            : "there was no time to look at it";
         if (!is_ledger || scan->is_late) continue;
-        lane->get = (struct object_get){.key = lane->object->key, .done = on_metadata};
-        return object_get(scan->store, &lane->get);
+        worker->get = (struct object_get){.key = worker->object->key, .done = on_metadata};
+        return object_get(scan->store, &worker->get);
     }
-    broker_kept_guard_fini(&lane->guard);
-    rt_free(lane);
-    lanes_drop(scan);
+    broker_kept_guard_fini(&worker->guard);
+    rt_free(worker);
+    workers_drop(scan);
 }
 
-static void lanes_start(struct offload_scan *scan) {
+static void workers_start(struct offload_scan *scan) {
     scan->at = 0;
     scan->awaits_standby = false;
-    scan->lanes = LANES + 1;  // held by this function, too
-    for (unsigned i = 0; i < LANES; i++) {
-        struct lane *lane = RT_NEW(struct lane);
-        lane->scan = scan;
-        lane_next(lane);
+    scan->workers = WORKERS + 1;  // held by this function, too
+    for (unsigned i = 0; i < WORKERS; i++) {
+        struct worker *worker = RT_NEW(struct worker);
+        worker->scan = scan;
+        worker_next(worker);
     }
-    lanes_drop(scan);
+    workers_drop(scan);
 }
 
 static void again_fire(struct rt_timer *timer) {
-    lanes_start(rt_container_of(timer, struct offload_scan, again));
+    workers_start(rt_container_of(timer, struct offload_scan, again));
 }
 
 static void on_deadline(struct rt_timer *timer) {
@@ -258,7 +263,7 @@ static void on_listed(struct object_list *list, rt_err err) {
     rt_timer_after(&scan->deadline, PAGE_MS * RT_NS_PER_MS);
     rt_timer_init(&scan->again, scan->context->loop, again_fire, "offload.scan_again");
     scan->passes = 0;
-    lanes_start(scan);
+    workers_start(scan);
 }
 
 static void list(struct offload_scan *scan) {

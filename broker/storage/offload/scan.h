@@ -64,7 +64,7 @@ struct offload_scan {
     struct offload_custody_ask custody;
     struct rt_timer deadline, again;
     size_t at;
-    unsigned lanes, passes;
+    unsigned workers, passes;
     bool is_late, awaits_standby;
 };
 void offload_scan_start(struct offload_scan *scan);

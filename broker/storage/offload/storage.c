@@ -11,7 +11,7 @@ enum { CACHE_BYTES = 64 << 20, UPLOADS = 2 };
 // While closing, stores are given up after this time without a deletion.
 enum { GRACE_MS = 1000, GIVEN_UP_MS = 50 };
 // How long a store retries a request.
-enum { UPLOAD_PATIENCE_MS = 30000, READ_PATIENCE_MS = 5000 };
+enum { UPLOAD_TIMEOUT_MS = 30000, READ_TIMEOUT_MS = 5000 };
 
 // SETTINGS. The JSON text of the merged members is the key.
 
@@ -91,10 +91,10 @@ struct object_store_settings offload_store_settings(const struct offload_setting
 }
 
 static rt_err store_open(struct offload_storage *storage, const struct offload_settings *settings,
-                         struct object_mark mark, uint64_t patience_ms, const char *key,
+                         struct object_mark mark, uint64_t wait_timeout_ms, const char *key,
                          struct object_store **store, struct rt_why *why) {
     struct object_store_settings wanted = offload_store_settings(settings);
-    wanted.patience_ms = patience_ms;
+    wanted.wait_timeout_ms = wait_timeout_ms;
     rt_err err = object_store_open(storage->loop, &wanted, store, why);
     if (err) return err;
     object_store_mark(*store, mark);
@@ -107,8 +107,8 @@ static rt_err store_open(struct offload_storage *storage, const struct offload_s
 }
 
 static rt_err store_get(struct offload_storage *storage, const struct offload_settings *wanted,
-                        struct object_mark mark, uint64_t patience_ms, struct object_store **store,
-                        struct rt_why *why) {
+                        struct object_mark mark, uint64_t wait_timeout_ms,
+                        struct object_store **store, struct rt_why *why) {
     const struct offload_settings own = own_keys_only(wanted), *settings = &own;
     const char *const parts[] = {settings->driver,   settings->bucket, settings->region,
                                  settings->endpoint, settings->key_id, settings->key_secret,
@@ -119,13 +119,15 @@ static rt_err store_get(struct offload_storage *storage, const struct offload_se
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
         rt_buf_print(&key, "%zu:%s", strlen(parts[i]), parts[i]);
     rt_buf_print(&key, "%d ", settings->bucket_in_host);
-    rt_buf_print(&key, "%" PRIu64 " %d %s", patience_ms, (int)mark.marking, mark.id ? mark.id : "");
+    rt_buf_print(&key, "%" PRIu64 " %d %s", wait_timeout_ms, (int)mark.marking,
+                 mark.id ? mark.id : "");
     rt_buf_append(&key, RT_BYTES("", 1));
     HASH_FIND_STR(storage->stores, (const char *)key.data, found);
     if (found)
         *store = found->store;
     else
-        err = store_open(storage, settings, mark, patience_ms, (const char *)key.data, store, why);
+        err = store_open(storage, settings, mark, wait_timeout_ms, (const char *)key.data, store,
+                         why);
     rt_buf_fini(&key);
     return err;
 }
@@ -138,12 +140,12 @@ rt_err offload_storage_permits(const struct offload_storage *storage,
 rt_err offload_store_for(struct offload_storage *storage, const struct offload_settings *settings,
                          struct object_mark mark, struct object_store **store, struct rt_why *why) {
     rt_err err = offload_storage_permits(storage, settings, why);
-    return err ? err : store_get(storage, settings, mark, UPLOAD_PATIENCE_MS, store, why);
+    return err ? err : store_get(storage, settings, mark, UPLOAD_TIMEOUT_MS, store, why);
 }
 
 rt_err offload_store_at(struct offload_storage *storage, const struct offload_settings *settings,
                         struct object_mark mark, struct object_store **store, struct rt_why *why) {
-    return store_get(storage, settings, mark, READ_PATIENCE_MS, store, why);
+    return store_get(storage, settings, mark, READ_TIMEOUT_MS, store, why);
 }
 
 // UPLOADS AT A TIME

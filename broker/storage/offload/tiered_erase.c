@@ -13,7 +13,7 @@
 #include "runtime/digest/siphash.h"
 
 enum { PAUSE_FIRST_MS = 10000, PAUSE_MAX_MS = 3600 * 1000, TRIES = 48, LEFTOVERS_MAX = 10000 };
-enum { PIN_PATIENCE_MS = 2000 };
+enum { PIN_TIMEOUT_MS = 2000 };
 // A long wait for a standby is left to the sweep, which looks at the topic again before it deletes.
 enum { STANDBY_TRIES = 4 };
 
@@ -42,7 +42,7 @@ struct erasing {
     struct offload_permit permit;
     bool awaits_standby;  // after the last try
     struct meta_record_op pin;
-    struct rt_timer patience;  // for `pin`
+    struct rt_timer timeout;  // for `pin`
     struct rt_task task;
     struct offload_leftover leftover;
     struct rt_timer again;
@@ -162,12 +162,12 @@ static void routes_delete(struct erasing *self, rt_err refusal) {
 // The topic's record has dropped the ledger by now, so a backup that begins later does not need it.
 static void on_pin(struct meta_record_op *op, rt_err err) {
     struct erasing *self = rt_container_of(op, struct erasing, pin);
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     routes_delete(self, !err ? RT_ELOCKED : err == RT_ENOTFOUND ? RT_OK : RT_EUNREACHABLE);
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    meta_record_cancel(&rt_container_of(timer, struct erasing, patience)->pin);
+static void timeout_fire(struct rt_timer *timer) {
+    meta_record_cancel(&rt_container_of(timer, struct erasing, timeout)->pin);
 }
 
 static void on_permit(struct offload_permit *permit, rt_err err) {
@@ -175,8 +175,8 @@ static void on_permit(struct offload_permit *permit, rt_err err) {
     struct offload_storage *storage = self->storage;
     self->awaits_standby = err == RT_EBUSY;
     if (err) return routes_delete(self, err);
-    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.pin");
-    rt_timer_after(&self->patience, PIN_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_init(&self->timeout, storage->loop, timeout_fire, "offload.pin");
+    rt_timer_after(&self->timeout, PIN_TIMEOUT_MS * RT_NS_PER_MS);
     meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
 }
 

@@ -90,7 +90,7 @@ static bool has_messages(struct broker_topic *topic) {
 static bool is_of_users(const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     return name->is_persistent && topic->log && !broker_topic_is_system(topic) &&
-           !broker_name_is_companion(name) && !broker_name_holds_delays(name) &&
+           !broker_name_is_staging(name) && !broker_name_holds_delays(name) &&
            !managed_ledger_is_shadow(topic->log);
 }
 

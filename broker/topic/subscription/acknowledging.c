@@ -33,7 +33,7 @@ static void batch_shrink(struct broker_subscription *subscription, uint64_t ordi
     pending->consumer->unacked -= pending->messages - left;
     subscription->unacked -= pending->messages - left;
     pending->messages = left;
-    broker_takers_offer(pending->consumer);
+    broker_ready_consumers_offer(pending->consumer);
     broker_subscription_wake(subscription);
 }
 

@@ -46,7 +46,7 @@ rt_err broker_subscription_join(struct broker_subscription *subscription,
     if (type == BROKER_SUB_FAILOVER)
         consumer->distance = broker_ring_distance(subscription->topic, consumer->name);
     broker_consumer_insert(subscription, consumer);
-    broker_takers_put_last(consumer);
+    broker_ready_consumers_put_last(consumer);
     if (!broker_subscription_is_shared(subscription)) broker_active_update(subscription, consumer);
     const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
     for (; *kind; kind++) {
@@ -65,7 +65,7 @@ void broker_subscription_leave(struct broker_consumer *consumer) {
     subscription->consumer_count--;
     broker_consumer_give_back(consumer, BROKER_RETURN_LEFT);
     broker_chunking_depart(consumer);
-    broker_takers_remove(consumer);
+    broker_ready_consumers_remove(consumer);
     broker_read_window_leave(&subscription->window_place);
     consumer->subscription = NULL;
     rt_free(consumer->out);
@@ -91,7 +91,7 @@ void broker_subscription_disconnect(struct broker_subscription *subscription) {
 
 void broker_consumer_flow(struct broker_consumer *consumer, uint32_t permits) {
     if (consumer->permits < INT32_MAX) consumer->permits += permits;
-    broker_takers_offer(consumer);
+    broker_ready_consumers_offer(consumer);
     broker_stats_flowed(consumer);
     broker_subscription_wake(consumer->subscription);
 }
@@ -99,7 +99,7 @@ void broker_consumer_flow(struct broker_consumer *consumer, uint32_t permits) {
 void broker_consumer_ready(struct broker_consumer *consumer) {
     struct broker_subscription *subscription = consumer->subscription;
     if (!subscription) return;
-    broker_takers_offer(consumer);
+    broker_ready_consumers_offer(consumer);
     // A dispatch that was requested earlier in this turn runs in the order of these calls, too.
     rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
     broker_subscription_wake(subscription);
@@ -111,13 +111,13 @@ void broker_consumer_reserve(struct broker_consumer *consumer) {
 
 void broker_consumer_release(struct broker_consumer *consumer) {
     consumer->is_reserved = false;
-    broker_takers_offer(consumer);
+    broker_ready_consumers_offer(consumer);
     broker_subscription_wake(consumer->subscription);
 }
 
 void broker_consumer_prefer(struct broker_consumer *consumer) {
     struct broker_subscription *subscription = consumer->subscription;
-    broker_takers_put_first(consumer);
+    broker_ready_consumers_put_first(consumer);
     subscription->next = broker_subscription_first_new(subscription);
     subscription->is_stale = subscription->is_reading;
     if (!subscription->is_reading) broker_subscription_read_drop(subscription);

@@ -39,7 +39,7 @@ void broker_oversized_review(struct broker_subscription *subscription) {
         if (!consumer->oversized_size) continue;
         if (consumer->oversized && broker_acks_has(acks, consumer->oversized)) {
             consumer->oversized_size = 0;
-            broker_takers_offer(consumer);
+            broker_ready_consumers_offer(consumer);
         } else {
             subscription->has_oversized = true;
         }

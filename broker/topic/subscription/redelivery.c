@@ -18,7 +18,7 @@ void broker_pending_drop(struct broker_subscription *subscription, struct broker
     if (subscription->type == BROKER_SUB_KEY_SHARED)
         broker_keys_returned(&subscription->keys, pending->slot);
     if (pending->consumer->allowance) pending->consumer->allowance->used_bytes -= sizeof(*pending);
-    broker_takers_offer(pending->consumer);
+    broker_ready_consumers_offer(pending->consumer);
     struct broker_chunked_message *message =
         subscription->notes ? broker_chunked_of(subscription, pending->ordinal) : NULL;
     if (HASH_COUNT(subscription->pending) % BROKER_PENDING_CHARGE_STEP == 0)

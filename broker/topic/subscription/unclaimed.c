@@ -51,7 +51,7 @@ static uint64_t last_of(const struct broker_topic *topic) {
 bool broker_topic_keeps_unclaimed(const struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     return topic->settings.keeps_unclaimed && name->is_persistent &&
-           !broker_topic_is_system(topic) && !broker_name_is_companion(name) &&
+           !broker_topic_is_system(topic) && !broker_name_is_staging(name) &&
            !broker_name_holds_delays(name) && !broker_topic_is_queue(topic) &&
            !managed_ledger_is_shadow(topic->log) && !broker_topic_is_read_by_offset(topic);
 }

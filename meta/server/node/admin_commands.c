@@ -125,7 +125,7 @@ static void reset_connection_stats(struct meta_node *node, struct meta_json *jso
 
 static void put_server_stats(struct meta_node *node, struct meta_json *json) {
     static const struct renaming version[] = {{"zk_version", "version"}};
-    static const struct renaming figures[] = {
+    static const struct renaming stats[] = {
         {"zk_server_state", "server_state"},
         {"zk_packets_received", "packets_received"},
         {"zk_packets_sent", "packets_sent"},
@@ -143,7 +143,7 @@ static void put_server_stats(struct meta_node *node, struct meta_json *json) {
     PUT_RENAMED(node, json, "mntr", '\t', version);
     put_read_only(node, json);
     meta_json_open(json, "server_stats", '{');
-    PUT_RENAMED(node, json, "mntr", '\t', figures);
+    PUT_RENAMED(node, json, "mntr", '\t', stats);
     PUT_RENAMED(node, json, "dirs", ':', sizes);
     meta_json_number(json, "last_processed_zxid", (int64_t)totals.applied.index);
     meta_json_bool(json, "provider_null", false);
@@ -318,32 +318,32 @@ static const struct command {
     int when;
     enum meta_admin_need need;
 } commands[] = {
-    {"configuration conf config", put_configuration, SERVING, META_ADMIN_FIGURES},
+    {"configuration conf config", put_configuration, SERVING, META_ADMIN_STATS},
     {"connection_stat_reset crst", reset_connection_stats, SERVING, META_ADMIN_CHANGE},
     {"connections cons", put_connections, SERVING, META_ADMIN_DATA},
-    {"dirs", put_dirs, SERVING, META_ADMIN_FIGURES},
+    {"dirs", put_dirs, SERVING, META_ADMIN_STATS},
     {"dump", put_dump, SERVING, META_ADMIN_DATA},
-    {"environment env envi", put_environment, ANYTIME, META_ADMIN_FIGURES},
-    {"get_trace_mask gtmk", meta_admin_trace_mask, ANYTIME, META_ADMIN_FIGURES},
-    {"hash", meta_admin_digests, SERVING, META_ADMIN_FIGURES},
-    {"initial_configuration icfg", meta_admin_initial_configuration, SERVING, META_ADMIN_FIGURES},
-    {"is_read_only isro", put_read_only, SERVING, META_ADMIN_FIGURES},
-    {"last_snapshot lsnp", meta_admin_last_snapshot, SERVING, META_ADMIN_FIGURES},
-    {"leader lead", meta_admin_leader, IN_CLUSTER, META_ADMIN_FIGURES},
-    {"monitor mntr", put_monitor, SERVING, META_ADMIN_FIGURES},
+    {"environment env envi", put_environment, ANYTIME, META_ADMIN_STATS},
+    {"get_trace_mask gtmk", meta_admin_trace_mask, ANYTIME, META_ADMIN_STATS},
+    {"hash", meta_admin_digests, SERVING, META_ADMIN_STATS},
+    {"initial_configuration icfg", meta_admin_initial_configuration, SERVING, META_ADMIN_STATS},
+    {"is_read_only isro", put_read_only, SERVING, META_ADMIN_STATS},
+    {"last_snapshot lsnp", meta_admin_last_snapshot, SERVING, META_ADMIN_STATS},
+    {"leader lead", meta_admin_leader, IN_CLUSTER, META_ADMIN_STATS},
+    {"monitor mntr", put_monitor, SERVING, META_ADMIN_STATS},
     {"observer_connection_stat_reset orst", meta_admin_observers_reset, SERVING, META_ADMIN_CHANGE},
-    {"observers obsr", meta_admin_observers, SERVING, META_ADMIN_FIGURES},
-    {"ruok", put_nothing, ANYTIME, META_ADMIN_FIGURES},
-    {"server_stats srvr", put_server_stats, SERVING, META_ADMIN_FIGURES},
+    {"observers obsr", meta_admin_observers, SERVING, META_ADMIN_STATS},
+    {"ruok", put_nothing, ANYTIME, META_ADMIN_STATS},
+    {"server_stats srvr", put_server_stats, SERVING, META_ADMIN_STATS},
     {"set_trace_mask stmk", meta_admin_trace_mask_set, ANYTIME, META_ADMIN_CHANGE},
     {"stat_reset srst", reset_stats, SERVING, META_ADMIN_CHANGE},
-    {"stats stat", put_stats, SERVING, META_ADMIN_FIGURES},
-    {"system_properties sysp", meta_admin_system_properties, ANYTIME, META_ADMIN_FIGURES},
-    {"voting_view", meta_admin_voting_view, SERVING, META_ADMIN_FIGURES},
-    {"watch_summary wchs", put_watch_summary, SERVING, META_ADMIN_FIGURES},
+    {"stats stat", put_stats, SERVING, META_ADMIN_STATS},
+    {"system_properties sysp", meta_admin_system_properties, ANYTIME, META_ADMIN_STATS},
+    {"voting_view", meta_admin_voting_view, SERVING, META_ADMIN_STATS},
+    {"watch_summary wchs", put_watch_summary, SERVING, META_ADMIN_STATS},
     {"watches wchc", put_watches, SERVING, META_ADMIN_DATA},
     {"watches_by_path wchp", put_watches_by_path, SERVING, META_ADMIN_DATA},
-    {"zabstate", meta_admin_zab_state, ANYTIME, META_ADMIN_FIGURES},
+    {"zabstate", meta_admin_zab_state, ANYTIME, META_ADMIN_STATS},
 };
 enum { COMMAND_COUNT = sizeof(commands) / sizeof(commands[0]) };
 

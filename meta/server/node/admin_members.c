@@ -38,11 +38,11 @@ static void answered(struct meta_member_request *request) {
     rt_free(asked);
 }
 
-static void ask(struct rt_http_request *http, const struct meta_member_wish *wish) {
+static void ask(struct rt_http_request *http, const struct meta_member_change *goal) {
     struct meta_node *node = rt_container_of(rt_http_owner(http), struct meta_node, admin_owner);
     struct asked *asked = RT_NEW(struct asked);
     asked->http = http;
-    asked->request.wish = *wish;
+    asked->request.goal = *goal;
     asked->request.done = answered;
     meta_replica_member_request(node->replica, &asked->request);
 }
@@ -62,17 +62,17 @@ static bool id_take(struct rt_http_request *http, uint64_t *id) {
 }
 
 void meta_admin_member_put(struct rt_http_request *http) {
-    struct meta_member_wish wish = {.kind = META_MEMBER_ADD};
+    struct meta_member_change goal = {.kind = META_MEMBER_ADD};
     const char *address = rt_http_query(http, "address");
     struct rt_why why = {{0}};
-    if (!is_allowed(http) || !id_take(http, &wish.id)) return;
-    if (meta_server_address(address ? address : "", wish.address, &why))
+    if (!is_allowed(http) || !id_take(http, &goal.id)) return;
+    if (meta_server_address(address ? address : "", goal.address, &why))
         rt_http_reply_reason(http, 400, why.text);
     else
-        ask(http, &wish);
+        ask(http, &goal);
 }
 
 void meta_admin_member_delete(struct rt_http_request *http) {
-    struct meta_member_wish wish = {.kind = META_MEMBER_REMOVE};
-    if (is_allowed(http) && id_take(http, &wish.id)) ask(http, &wish);
+    struct meta_member_change goal = {.kind = META_MEMBER_REMOVE};
+    if (is_allowed(http) && id_take(http, &goal.id)) ask(http, &goal);
 }

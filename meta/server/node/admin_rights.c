@@ -72,7 +72,7 @@ static bool may_write_config(const struct meta_node *node, struct rt_bytes crede
 struct meta_admin_refusal meta_admin_check(struct meta_node *node, struct rt_http_request *request,
                                            enum meta_admin_need need) {
     struct rt_bytes credentials;
-    if (need == META_ADMIN_FIGURES || is_trusted(node, request, need)) return allowed;
+    if (need == META_ADMIN_STATS || is_trusted(node, request, need)) return allowed;
     if (has_token(node, request)) return allowed;
     if (!rt_http_header(request, "Authorization"))
         return (struct meta_admin_refusal){401, "Auth info is missing for the command"};

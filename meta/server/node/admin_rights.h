@@ -12,10 +12,10 @@
 #include "meta/server/node/admin.h"
 
 enum meta_admin_need {
-    META_ADMIN_FIGURES,  // public statistics
-    META_ADMIN_DATA,     // shows znodes and sessions
-    META_ADMIN_CHANGE,   // changes this server
-    META_ADMIN_MEMBERS   // changes the cluster
+    META_ADMIN_STATS,   // public statistics
+    META_ADMIN_DATA,    // shows znodes and sessions
+    META_ADMIN_CHANGE,  // changes this server
+    META_ADMIN_MEMBERS  // changes the cluster
 };
 
 struct meta_admin_refusal {

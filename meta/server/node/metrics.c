@@ -9,7 +9,7 @@
 enum { EVERY_MS = 1000, US_PER_MS = 1000 };
 
 // All values that metrics show, read at once.
-struct figures {
+struct statistics {
     struct meta_server_stats server;
     struct meta_replica_status replica;
     struct meta_store_totals store;
@@ -22,7 +22,7 @@ struct figures {
 struct row {
     const char *name, *help;
     enum rt_metric_kind kind;
-    int64_t (*of)(const struct figures *figures);
+    int64_t (*of)(const struct statistics *statistics);
 };
 
 struct series {
@@ -33,48 +33,48 @@ struct series {
 
 // VALUES
 
-#define FIGURE(name, expression)                   \
-    static int64_t name(const struct figures *f) { \
-        return (int64_t)(expression);              \
+#define STAT(name, expression)                        \
+    static int64_t name(const struct statistics *f) { \
+        return (int64_t)(expression);                 \
     }
 
 static uint64_t latency_avg_us(const struct meta_server_stats *stats) {
     return stats->latency_count ? stats->latency_sum_us / stats->latency_count : 0;
 }
 
-FIGURE(latency_avg_of, latency_avg_us(&f->server) / US_PER_MS)
-FIGURE(latency_min_of, f->server.latency_min_us / US_PER_MS)
-FIGURE(latency_max_of, f->server.latency_max_us / US_PER_MS)
-FIGURE(received_of, f->server.received)
-FIGURE(sent_of, f->server.sent)
-FIGURE(requests_of, f->server.requests)
-FIGURE(connections_of, f->server.connections)
-FIGURE(opened_of, f->server.connections_opened)
-FIGURE(refused_of, f->server.connections_refused)
-FIGURE(outstanding_of, f->server.outstanding)
-FIGURE(watches_of, f->server.watch_count)
-FIGURE(expired_of, f->server.sessions_expired)
-FIGURE(auth_failed_of, f->server.auth_failed)
-FIGURE(throttled_of, f->server.throttled)
-FIGURE(nodes_of, f->store.nodes)
-FIGURE(ephemerals_of, f->store.ephemerals)
-FIGURE(bytes_of, f->store.data_bytes)
-FIGURE(sessions_of, f->sessions)
-FIGURE(uptime_of, f->uptime_ms)
-FIGURE(learners_of, f->learners)
-FIGURE(voters_of, f->voters)
-FIGURE(peers_of, f->replica.peers_connected)
-FIGURE(leads_of, f->leads)
-FIGURE(serving_of, f->replica.is_serving)
-FIGURE(term_of, f->replica.raft.term)
-FIGURE(last_of, f->replica.raft.last)
-FIGURE(durable_of, f->replica.raft.durable)
-FIGURE(commit_of, f->replica.raft.commit)
-FIGURE(applied_of, f->store.applied.index)
-FIGURE(log_base_of, f->replica.raft.log_base.index)
-FIGURE(uncommitted_of, f->replica.raft.uncommitted_bytes)
-FIGURE(entries_of, f->replica.applied_entries)
-FIGURE(snapshots_of, f->replica.snapshots_taken)
+STAT(latency_avg_of, latency_avg_us(&f->server) / US_PER_MS)
+STAT(latency_min_of, f->server.latency_min_us / US_PER_MS)
+STAT(latency_max_of, f->server.latency_max_us / US_PER_MS)
+STAT(received_of, f->server.received)
+STAT(sent_of, f->server.sent)
+STAT(requests_of, f->server.requests)
+STAT(connections_of, f->server.connections)
+STAT(opened_of, f->server.connections_opened)
+STAT(refused_of, f->server.connections_refused)
+STAT(outstanding_of, f->server.outstanding)
+STAT(watches_of, f->server.watch_count)
+STAT(expired_of, f->server.sessions_expired)
+STAT(auth_failed_of, f->server.auth_failed)
+STAT(throttled_of, f->server.throttled)
+STAT(nodes_of, f->store.nodes)
+STAT(ephemerals_of, f->store.ephemerals)
+STAT(bytes_of, f->store.data_bytes)
+STAT(sessions_of, f->sessions)
+STAT(uptime_of, f->uptime_ms)
+STAT(learners_of, f->learners)
+STAT(voters_of, f->voters)
+STAT(peers_of, f->replica.peers_connected)
+STAT(leads_of, f->leads)
+STAT(serving_of, f->replica.is_serving)
+STAT(term_of, f->replica.raft.term)
+STAT(last_of, f->replica.raft.last)
+STAT(durable_of, f->replica.raft.durable)
+STAT(commit_of, f->replica.raft.commit)
+STAT(applied_of, f->store.applied.index)
+STAT(log_base_of, f->replica.raft.log_base.index)
+STAT(uncommitted_of, f->replica.raft.uncommitted_bytes)
+STAT(entries_of, f->replica.applied_entries)
+STAT(snapshots_of, f->replica.snapshots_taken)
 
 static const struct row rows[] = {
     {"avg_latency", "Mean time from request to reply, ms.", RT_METRIC_GAUGE, latency_avg_of},
@@ -128,12 +128,12 @@ struct meta_metrics {
     struct series series[ROW_COUNT];
 };
 
-static void members_count(struct figures *figures, const struct raft_config *config) {
+static void members_count(struct statistics *statistics, const struct raft_config *config) {
     for (unsigned i = 0; config && i < config->count; i++) {
-        if (config->members[i].roles & RAFT_VOTER) figures->voters++;
+        if (config->members[i].roles & RAFT_VOTER) statistics->voters++;
     }
-    figures->leads = figures->replica.raft.role == RAFT_LEADER;
-    if (figures->leads) figures->learners = figures->replica.peers_connected;
+    statistics->leads = statistics->replica.raft.role == RAFT_LEADER;
+    if (statistics->leads) statistics->learners = statistics->replica.peers_connected;
 }
 
 static void series_set(struct series *series, enum rt_metric_kind kind, int64_t value) {
@@ -145,21 +145,21 @@ static void series_set(struct series *series, enum rt_metric_kind kind, int64_t 
     series->last = now;
 }
 
-static void figures_take(struct meta_metrics *metrics) {
-    struct figures figures = {.server = meta_server_stats(metrics->server),
-                              .store = meta_replica_totals(metrics->replica),
-                              .sessions = meta_replica_session_count(metrics->replica),
-                              .uptime_ms =
-                                  (rt_loop_now(metrics->loop) - metrics->opened_ns) / RT_NS_PER_MS};
-    meta_replica_status(metrics->replica, &figures.replica);
-    members_count(&figures, meta_replica_config(metrics->replica));
+static void stats_take(struct meta_metrics *metrics) {
+    struct statistics statistics = {
+        .server = meta_server_stats(metrics->server),
+        .store = meta_replica_totals(metrics->replica),
+        .sessions = meta_replica_session_count(metrics->replica),
+        .uptime_ms = (rt_loop_now(metrics->loop) - metrics->opened_ns) / RT_NS_PER_MS};
+    meta_replica_status(metrics->replica, &statistics.replica);
+    members_count(&statistics, meta_replica_config(metrics->replica));
     for (size_t i = 0; i < ROW_COUNT; i++)
-        series_set(&metrics->series[i], rows[i].kind, rows[i].of(&figures));
+        series_set(&metrics->series[i], rows[i].kind, rows[i].of(&statistics));
 }
 
 static void tick(struct rt_timer *timer) {
     struct meta_metrics *metrics = rt_container_of(timer, struct meta_metrics, timer);
-    figures_take(metrics);
+    stats_take(metrics);
     if (metrics->scarcity)
         rt_scarcity_follow(metrics->scarcity, rt_loop_machine(metrics->loop)->metrics,
                            rt_loop_now(metrics->loop));
@@ -186,7 +186,7 @@ struct meta_metrics *meta_metrics_new(struct rt_machine *machine, struct rt_loop
     for (size_t i = 0; i < ROW_COUNT; i++)
         series_register(&metrics->series[i], &rows[i], machine->metrics);
     rt_timer_init(&metrics->timer, loop, tick, "meta.metrics");
-    figures_take(metrics);
+    stats_take(metrics);
     rt_timer_after(&metrics->timer, EVERY_MS * RT_NS_PER_MS);
     return metrics;
 }

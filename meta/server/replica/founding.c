@@ -25,7 +25,7 @@
 
 #include "meta/server/replica/replica_internal.h"
 
-enum { DISCOVERY_TICKS = 10, SAYS_EVERY_MS = 10000, PATIENCE_MS = 2000, PATH_MAX_SIZE = 512 };
+enum { DISCOVERY_TICKS = 10, SAYS_EVERY_MS = 10000, TIMEOUT_MS = 2000, PATH_MAX_SIZE = 512 };
 enum { BUILTIN_ZNODES = 4 };  // the root, and /zookeeper with its two children
 
 static bool is_self(const struct meta_replica *replica, unsigned at) {
@@ -179,14 +179,14 @@ static bool has_heard_of_data(const struct meta_replica *replica) {
 }
 
 // The first member may be connected to fewer peers than this node and so be unable to found a
-// cluster. After PATIENCE_MS this node founds it instead.
+// cluster. After TIMEOUT_MS this node founds it instead.
 static bool may_found(struct meta_replica *replica) {
     bool needs_operator = replica->options.founds_initialized_only || !are_all_connected(replica);
     if (needs_operator && !is_initialized(replica, false)) return false;
     if (has_heard_of_data(replica)) return false;
     uint64_t waited_ms = (uint64_t)replica->discovery_ticks * replica->options.tick_ms;
     bool is_over = waited_ms >= replica->options.founding_ms && has_majority(replica);
-    if (is_over && waited_ms >= replica->options.founding_ms + PATIENCE_MS) return true;
+    if (is_over && waited_ms >= replica->options.founding_ms + TIMEOUT_MS) return true;
     return (is_over || are_all_connected(replica)) && is_first(replica);
 }
 

@@ -30,7 +30,7 @@ static void log_step(const struct meta_member_step *step, rt_err err) {
         rt_log_info("meta", "changing the members step=\"%s\"", step->text);
 }
 
-static void step_take(struct meta_replica *replica, const struct meta_member_wish *wish,
+static void step_take(struct meta_replica *replica, const struct meta_member_change *goal,
                       struct meta_member_answer *answer) {
     struct meta_member_view view;
     struct meta_member_step step;
@@ -38,7 +38,7 @@ static void step_take(struct meta_replica *replica, const struct meta_member_wis
     rt_err err = RT_OK;
     raft_status(replica->raft, &replica->status);
     view_fill(replica, &view);
-    meta_member_step(wish, &view, &step);
+    meta_member_step(goal, &view, &step);
     if (step.changes) err = meta_replica_change_members(replica, &step.to, &why);
     if (step.transfers) err = meta_replica_transfer(replica, 0);
     if (step.changes || step.transfers) log_step(&step, err);
@@ -55,13 +55,14 @@ static bool leads(const struct meta_replica *replica) {
            !replica->failing;
 }
 
-rt_err replica_receive_wish(struct meta_replica *replica, uint64_t from, struct rt_bytes frame) {
-    struct meta_member_wish wish;
+rt_err replica_receive_member_request(struct meta_replica *replica, uint64_t from,
+                                      struct rt_bytes frame) {
+    struct meta_member_change goal;
     struct meta_member_answer answer = {.state = META_MEMBER_WORKING,
                                         .text = "the leader has changed"};
     uint64_t ticket;
-    if (meta_peer_wish_decode(frame, &ticket, &wish)) return RT_EPROTO;
-    if (leads(replica)) step_take(replica, &wish, &answer);
+    if (meta_peer_member_request_decode(frame, &ticket, &goal)) return RT_EPROTO;
+    if (leads(replica)) step_take(replica, &goal, &answer);
     rt_buf_clear(&replica->frame);
     struct rt_writer w = rt_writer_into(&replica->frame);
     meta_peer_step_encode(ticket, &answer, &w);
@@ -90,7 +91,7 @@ static bool forward(struct meta_replica *replica, struct meta_member_request *re
     request->due_ns = rt_loop_now(replica->loop) + ANSWER_MS * RT_NS_PER_MS;
     rt_buf_clear(&replica->frame);
     struct rt_writer w = rt_writer_into(&replica->frame);
-    meta_peer_wish_encode(request->ticket, &request->wish, &w);
+    meta_peer_member_request_encode(request->ticket, &request->goal, &w);
     return meta_peers_send(replica->peers, leader, rt_buf_bytes(&replica->frame));
 }
 
@@ -100,7 +101,7 @@ void meta_replica_member_request(struct meta_replica *replica,
         (struct meta_member_answer){.state = META_MEMBER_WORKING, .text = "there is no leader now"};
     rt_list_init(&request->link);
     if (leads(replica)) {
-        step_take(replica, &request->wish, &request->answer);
+        step_take(replica, &request->goal, &request->answer);
     } else if (forward(replica, request)) {
         rt_list_push_back(&replica->member_requests, &request->link);
         return;

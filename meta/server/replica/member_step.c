@@ -98,93 +98,93 @@ static void change(const struct meta_member_view *view, struct meta_member_step 
 
 // ADDING
 
-static void put(const struct meta_member_view *view, const struct meta_member_wish *wish,
+static void put(const struct meta_member_view *view, const struct meta_member_change *goal,
                 bool is_observer, struct meta_member_step *step) {
     char address[RAFT_ADDRESS_SIZE];
     if (is_observer)
-        address_as_observer(wish->address, address);
+        address_as_observer(goal->address, address);
     else
-        snprintf(address, sizeof(address), "%s", wish->address);
+        snprintf(address, sizeof(address), "%s", goal->address);
     step->to = *view->config;
-    if (raft_config_put(&step->to, wish->id, is_observer ? RAFT_LEARNER : RAFT_VOTER, address))
+    if (raft_config_put(&step->to, goal->id, is_observer ? RAFT_LEARNER : RAFT_VOTER, address))
         say(step, META_MEMBER_REFUSED, "the id or the address is not valid, or there are too many");
     else
         change(view, step);
 }
 
-static void promote(const struct meta_member_view *view, const struct meta_member_wish *wish,
+static void promote(const struct meta_member_view *view, const struct meta_member_change *goal,
                     const struct raft_member *member, struct meta_member_step *step) {
     const struct raft_peer_status *peer = &view->peers[member - view->config->members];
     uint64_t last = view->status->last, behind = last > peer->match ? last - peer->match : 0;
     if (!peer->acked_round || peer->silent_ticks > SILENT_TICKS_MAX) {
         say(step, META_MEMBER_WORKING, "waiting for server %" PRIu64 " to run and to connect",
-            wish->id);
+            goal->id);
     } else if (!peer->match || peer->progress == RAFT_SEND_SNAPSHOT || behind > LAG_MAX) {
         say(step, META_MEMBER_WORKING,
-            "server %" PRIu64 " is catching up, %" PRIu64 " entries behind", wish->id, behind);
+            "server %" PRIu64 " is catching up, %" PRIu64 " entries behind", goal->id, behind);
     } else {
         say(step, META_MEMBER_WORKING, "server %" PRIu64 " has caught up and becomes a participant",
-            wish->id);
-        put(view, wish, false, step);
+            goal->id);
+        put(view, goal, false, step);
     }
 }
 
 static const struct raft_member *member_at(const struct raft_config *config,
-                                           const struct meta_member_wish *wish) {
+                                           const struct meta_member_change *goal) {
     for (unsigned i = 0; i < config->count; i++) {
         const struct raft_member *member = &config->members[i];
-        if (member->id != wish->id && is_same_place(member->address, wish->address)) return member;
+        if (member->id != goal->id && is_same_place(member->address, goal->address)) return member;
     }
     return NULL;
 }
 
-static void add(const struct meta_member_view *view, const struct meta_member_wish *wish,
+static void add(const struct meta_member_view *view, const struct meta_member_change *goal,
                 struct meta_member_step *step) {
-    const struct raft_member *member = raft_config_find(view->config, wish->id);
-    const struct raft_member *other = member_at(view->config, wish);
-    bool is_observer = has_role_observer(wish->address);
+    const struct raft_member *member = raft_config_find(view->config, goal->id);
+    const struct raft_member *other = member_at(view->config, goal);
+    bool is_observer = has_role_observer(goal->address);
     unsigned role = is_observer ? RAFT_LEARNER : RAFT_VOTER;
     if (view->is_alone) {
         say(step, META_MEMBER_REFUSED,
             "this server runs alone: give it the server lines of all servers in zoo.cfg instead");
     } else if (other) {
         say(step, META_MEMBER_REFUSED, "server %" PRIu64 " has this address", other->id);
-    } else if (member && member->roles == role && strcmp(member->address, wish->address) == 0) {
-        say(step, META_MEMBER_DONE, "server %" PRIu64 " is %s", wish->id,
+    } else if (member && member->roles == role && strcmp(member->address, goal->address) == 0) {
+        say(step, META_MEMBER_DONE, "server %" PRIu64 " is %s", goal->id,
             is_observer ? "an observer" : "a participant");
     } else if (member && member->roles == RAFT_LEARNER && !is_observer &&
-               is_same_place(member->address, wish->address)) {
-        promote(view, wish, member, step);
+               is_same_place(member->address, goal->address)) {
+        promote(view, goal, member, step);
     } else if (member && member->id == view->status->id && is_observer) {
         step->transfers = true;
-        say(step, META_MEMBER_WORKING, "server %" PRIu64 " hands leadership over", wish->id);
+        say(step, META_MEMBER_WORKING, "server %" PRIu64 " hands leadership over", goal->id);
     } else {
-        say(step, META_MEMBER_WORKING, "server %" PRIu64 " is being added", wish->id);
-        put(view, wish, is_observer || !member || member->roles == RAFT_LEARNER, step);
+        say(step, META_MEMBER_WORKING, "server %" PRIu64 " is being added", goal->id);
+        put(view, goal, is_observer || !member || member->roles == RAFT_LEARNER, step);
     }
 }
 
 // REMOVING
 
-static void take_out(const struct meta_member_view *view, const struct meta_member_wish *wish,
+static void take_out(const struct meta_member_view *view, const struct meta_member_change *goal,
                      struct meta_member_step *step) {
-    if (!raft_config_find(view->config, wish->id)) {
-        say(step, META_MEMBER_DONE, "server %" PRIu64 " is no member", wish->id);
+    if (!raft_config_find(view->config, goal->id)) {
+        say(step, META_MEMBER_DONE, "server %" PRIu64 " is no member", goal->id);
         return;
     }
-    say(step, META_MEMBER_WORKING, "server %" PRIu64 " is being removed", wish->id);
+    say(step, META_MEMBER_WORKING, "server %" PRIu64 " is being removed", goal->id);
     for (unsigned i = 0; i < view->config->count; i++) {
         const struct raft_member *member = &view->config->members[i];
-        if (member->id != wish->id) step->to.members[step->to.count++] = *member;
+        if (member->id != goal->id) step->to.members[step->to.count++] = *member;
     }
     change(view, step);
-    if (!step->changes || wish->id != view->status->id) return;
+    if (!step->changes || goal->id != view->status->id) return;
     step->changes = false;
     step->transfers = true;
-    say(step, META_MEMBER_WORKING, "server %" PRIu64 " hands leadership over", wish->id);
+    say(step, META_MEMBER_WORKING, "server %" PRIu64 " hands leadership over", goal->id);
 }
 
-void meta_member_step(const struct meta_member_wish *wish, const struct meta_member_view *view,
+void meta_member_step(const struct meta_member_change *goal, const struct meta_member_view *view,
                       struct meta_member_step *step) {
     const struct raft_status *status = view->status;
     *step = (struct meta_member_step){0};
@@ -195,8 +195,8 @@ void meta_member_step(const struct meta_member_wish *wish, const struct meta_mem
         say(step, META_MEMBER_WORKING, "a change of the members is being committed");
     else if (status->transfer_to)
         say(step, META_MEMBER_WORKING, "leadership passes to server %" PRIu64, status->transfer_to);
-    else if (wish->kind == META_MEMBER_ADD)
-        add(view, wish, step);
+    else if (goal->kind == META_MEMBER_ADD)
+        add(view, goal, step);
     else
-        take_out(view, wish, step);
+        take_out(view, goal, step);
 }

@@ -1,7 +1,7 @@
 // The next step of a change of the members, as a pure function of what the leader sees.
 //
-// A wish names the end: "node 4 is a participant at this address", or "node 4 is no member". The
-// request is repeated until the wish is fulfilled, and each time the leader takes one step towards
+// A request names the goal: "node 4 is a participant at this address", or "node 4 is no member".
+// The request is repeated until it is fulfilled, and each time the leader takes one step towards
 // it. Nothing is remembered between two steps, so a change goes on after a crash of any server or
 // of the program that asks, whichever server leads then.
 //
@@ -16,7 +16,7 @@
 
 enum meta_member_kind { META_MEMBER_ADD = 1, META_MEMBER_REMOVE = 2 };
 
-struct meta_member_wish {
+struct meta_member_change {
     enum meta_member_kind kind;
     uint64_t id;
     char address[RAFT_ADDRESS_SIZE];  // ADD: host:peerPort:electionPort:role[;clientAddress]
@@ -32,7 +32,7 @@ struct meta_member_view {
 };
 
 enum meta_member_state {
-    META_MEMBER_DONE,     // the wish is fulfilled, and the configuration is committed
+    META_MEMBER_DONE,     // the request is fulfilled, and the configuration is committed
     META_MEMBER_WORKING,  // ask again
     META_MEMBER_REFUSED   // refused until something else changes; `text` says what
 };
@@ -48,7 +48,7 @@ struct meta_member_step {
     bool transfers;  // give leadership to the most up-to-date member
 };
 
-void meta_member_step(const struct meta_member_wish *wish, const struct meta_member_view *view,
+void meta_member_step(const struct meta_member_change *goal, const struct meta_member_view *view,
                       struct meta_member_step *step);
 
 #endif

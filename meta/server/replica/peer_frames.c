@@ -256,7 +256,9 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
     case META_PEER_MEMBERS_ANSWER:
         err = replica_receive_members_answer(replica, from, frame);
         break;
-    case META_PEER_WISH: err = replica_receive_wish(replica, from, frame); break;
+    case META_PEER_MEMBER_REQUEST:
+        err = replica_receive_member_request(replica, from, frame);
+        break;
     case META_PEER_STEP: err = replica_receive_step(replica, frame); break;
     case META_PEER_TOUCH: err = receive_touched_sessions(replica, frame); break;
     default: err = RT_EPROTO;

@@ -145,26 +145,26 @@ static void text_write(struct rt_writer *w, const char *text) {
     rt_write_bytes(w, RT_BYTES(text, size));
 }
 
-void meta_peer_wish_encode(uint64_t ticket, const struct meta_member_wish *wish,
-                           struct rt_writer *w) {
-    rt_write_u8(w, META_PEER_WISH);
+void meta_peer_member_request_encode(uint64_t ticket, const struct meta_member_change *goal,
+                                     struct rt_writer *w) {
+    rt_write_u8(w, META_PEER_MEMBER_REQUEST);
     rt_write_be64(w, ticket);
-    rt_write_u8(w, (uint8_t)wish->kind);
-    rt_write_be64(w, wish->id);
-    text_write(w, wish->address);
+    rt_write_u8(w, (uint8_t)goal->kind);
+    rt_write_be64(w, goal->id);
+    text_write(w, goal->address);
 }
 
-rt_err meta_peer_wish_decode(struct rt_bytes frame, uint64_t *ticket,
-                             struct meta_member_wish *wish) {
+rt_err meta_peer_member_request_decode(struct rt_bytes frame, uint64_t *ticket,
+                                       struct meta_member_change *goal) {
     struct rt_reader r = rt_reader_over(frame);
-    if (rt_read_u8(&r) != META_PEER_WISH) return RT_EPROTO;
+    if (rt_read_u8(&r) != META_PEER_MEMBER_REQUEST) return RT_EPROTO;
     *ticket = rt_read_be64(&r);
     unsigned kind = rt_read_u8(&r);
-    wish->id = rt_read_be64(&r);
-    rt_err err = text_read(&r, wish->address, sizeof(wish->address));
+    goal->id = rt_read_be64(&r);
+    rt_err err = text_read(&r, goal->address, sizeof(goal->address));
     if (err || !rt_reader_done(&r)) return RT_EPROTO;
     if (kind != META_MEMBER_ADD && kind != META_MEMBER_REMOVE) return RT_EPROTO;
-    wish->kind = (enum meta_member_kind)kind;
+    goal->kind = (enum meta_member_kind)kind;
     return RT_OK;
 }
 

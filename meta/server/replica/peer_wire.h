@@ -3,11 +3,11 @@
 // HELLO    magic "GMP1", flags (u8): 1 the sender is virgin (its log has only the founding entry),
 //          2 this is an answer, 4 the receiver is, or is to become, a member of the sender's
 //          cluster, 16 the receiver cannot have voted in the sender's cluster (doubt.c), 8, 32 and
-//          64 are always set (0.4 sends WISH, DIGEST and PROGRESS only to a peer that sets them),
-//          128 the sender's tree has data (founding.c); cluster, from, to, last
-//          index, last term (u64 each), address of the sender (u8 size and bytes). First frame in
-//          both directions of every connection. The accepting side sends only answers.
-//          Sent again when the sender has learned its cluster.
+//          64 are always set (0.4 sends REQUEST, DIGEST and PROGRESS only to a peer that sets
+//          them), 128 the sender's tree has data (founding.c); cluster, from, to, last index, last
+//          term (u64 each), address of the sender (u8 size and bytes). First frame in both
+//          directions of every connection. The accepting side sends only answers. Sent again when
+//          the sender has learned its cluster.
 // RAFT     a message of the Raft core (proto/raft.h)
 // FORWARD  the term (u64) in which the receiver leads, as far as the sender knows, and an encoded
 //          command to propose. A receiver in another term refuses all commands: if some commands of
@@ -20,7 +20,8 @@
 //          the same frame. Older versions ignore it, whereas they refuse a longer hello.
 // MEMBERS_ASK     an encoded command: a client's reconfig request, for the leader
 // MEMBERS_ANSWER  its ticket (u64), the error for the client (i32), the configuration index (u64)
-// WISH     ticket (u64), kind (u8), id (u64), address (u8 size and bytes): an operator's request to
+// MEMBER_REQUEST
+//          ticket (u64), kind (u8), id (u64), address (u8 size and bytes): an operator's request to
 //          change the members, for the leader (member_step.h).
 // STEP     its ticket (u64), state (u8), the leader's id (u64), text (u8 size and bytes)
 // DIGEST   applied index and digest of the sender's tree (u64 each), and 1 (u8) if a majority has
@@ -46,7 +47,7 @@ enum meta_peer_frame {
     META_PEER_PONG,
     META_PEER_MEMBERS_ASK,
     META_PEER_MEMBERS_ANSWER,
-    META_PEER_WISH,
+    META_PEER_MEMBER_REQUEST,
     META_PEER_STEP,
     META_PEER_DIGEST,
     META_PEER_PROGRESS
@@ -83,10 +84,10 @@ void meta_peer_members_answer_encode(uint64_t ticket, const struct meta_members_
 rt_err meta_peer_members_answer_decode(struct rt_bytes frame, uint64_t *ticket,
                                        struct meta_members_answer *answer);
 
-void meta_peer_wish_encode(uint64_t ticket, const struct meta_member_wish *wish,
-                           struct rt_writer *w);
-rt_err meta_peer_wish_decode(struct rt_bytes frame, uint64_t *ticket,
-                             struct meta_member_wish *wish);
+void meta_peer_member_request_encode(uint64_t ticket, const struct meta_member_change *goal,
+                                     struct rt_writer *w);
+rt_err meta_peer_member_request_decode(struct rt_bytes frame, uint64_t *ticket,
+                                       struct meta_member_change *goal);
 void meta_peer_step_encode(uint64_t ticket, const struct meta_member_answer *answer,
                            struct rt_writer *w);
 rt_err meta_peer_step_decode(struct rt_bytes frame, uint64_t *ticket,

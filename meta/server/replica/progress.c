@@ -16,7 +16,7 @@
 #include "runtime/digest/crc32c.h"
 
 enum { VERSION = 1, FILE_SIZE_MAX = 14 + 24 * RAFT_MEMBERS_MAX, SEND_MS = 200, SYNC_MS = 2000 };
-enum { CURRENT_MS = 10 * SEND_MS, PATIENCE_MS = 10000 };
+enum { CURRENT_MS = 10 * SEND_MS, TIMEOUT_MS = 10000 };
 
 struct peer_progress {
     uint64_t id;
@@ -190,7 +190,7 @@ bool replica_progress_vetoes(const struct meta_replica *replica,
 // A member that merely lags finds its leader sooner.
 static bool is_stalled(const struct meta_replica *replica, uint64_t now) {
     uint64_t since = replica->leaderless_ns;
-    return replica->raft && since && now >= since + PATIENCE_MS * RT_NS_PER_MS &&
+    return replica->raft && since && now >= since + TIMEOUT_MS * RT_NS_PER_MS &&
            lacks_applied(replica, replica_last_stored(replica));
 }
 

@@ -174,7 +174,7 @@ struct meta_member_answer {
     char text[META_MEMBER_TEXT_SIZE];
 };
 struct meta_member_request {
-    struct meta_member_wish wish;
+    struct meta_member_change goal;
     struct meta_member_answer answer;
     void (*done)(struct meta_member_request *request);  // in a later turn, exactly once
     // Private.

@@ -311,7 +311,8 @@ rt_err replica_receive_members_answer(struct meta_replica *replica, uint64_t fro
 // member_requests.c
 void replica_member_requests_tick(struct meta_replica *replica);  // ends those without an answer
 void replica_member_requests_end(struct meta_replica *replica);   // ends all
-rt_err replica_receive_wish(struct meta_replica *replica, uint64_t from, struct rt_bytes frame);
+rt_err replica_receive_member_request(struct meta_replica *replica, uint64_t from,
+                                      struct rt_bytes frame);
 rt_err replica_receive_step(struct meta_replica *replica, struct rt_bytes frame);
 
 // peer_port.c

@@ -80,7 +80,7 @@ static void version_print(const struct meta_server *server, struct rt_buf *out) 
     if (server->is_read_only) text_add(out, "READ-ONLY mode; serving only read-only clients\n");
 }
 
-static void figures_print(struct meta_server *server, struct rt_buf *out) {
+static void stats_print(struct meta_server *server, struct rt_buf *out) {
     struct meta_server_stats stats = meta_server_stats(server);
     struct meta_store_totals totals = meta_store_totals(server->store);
     const char *mode = mode_of(server);
@@ -102,7 +102,7 @@ static void figures_print(struct meta_server *server, struct rt_buf *out) {
 
 static void word_srvr(struct meta_server *server, struct rt_buf *out) {
     version_print(server, out);
-    figures_print(server, out);
+    stats_print(server, out);
 }
 
 static void word_stat(struct meta_server *server, struct rt_buf *out) {
@@ -110,7 +110,7 @@ static void word_stat(struct meta_server *server, struct rt_buf *out) {
     text_add(out, "Clients:\n");
     meta_word_connections(server, out, false);
     text_add(out, "\n");
-    figures_print(server, out);
+    stats_print(server, out);
 }
 
 static void word_cons(struct meta_server *server, struct rt_buf *out) {

@@ -1,11 +1,11 @@
-// The input is one direction of a stream between brokers. Its parcels must not depend on how it is
+// The input is one direction of a stream between brokers. Its packets must not depend on how it is
 // cut into pieces, and must survive another encoding.
 #include <assert.h>
 
 #include "broker/listeners/amqp/link/wire.h"
 #include "tests/fuzz/fuzz.h"
 
-// Decodes the stream and encodes its parcels again, both in pieces of this size.
+// Decodes the stream and encodes its packets again, both in pieces of this size.
 static bool stream_copy(struct rt_bytes stream, size_t piece_size, struct rt_buf *copy) {
     struct rt_slab_pool *pool = rt_slab_pool_new(0);
     struct amqp_decoder decoder = {0};

@@ -1,4 +1,4 @@
-// The input is the stamp of an entry on a companion topic. A stamp that is read is written again
+// The input is the stamp of an entry on a staging topic. A stamp that is read is written again
 // with the same meaning.
 #include <assert.h>
 

@@ -1,21 +1,21 @@
-// The proxy's census against a simulated admin API on the host "b". The input's first line is the
-// list of brokers, and each further line is a load report. The census must end once, and report
-// only addresses in their one spelling.
+// The proxy's broker discovery against a simulated admin API on the host "b". The input's first
+// line is the list of brokers, and each further line is a load report. The discovery must end once,
+// and report only addresses in their one spelling.
 #include <assert.h>
 #include <string.h>
 
-#include "broker/proxy/census.h"
+#include "broker/proxy/discovery.h"
 #include "runtime/http/http.h"
 #include "runtime/sim/sim.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { PATIENCE_S = 10 };
+enum { TIMEOUT_S = 10 };
 
 struct run {
     struct rt_sim_program program;
     struct rt_http_owner owner;
     struct proxy_shard shard;
-    struct proxy_census census;
+    struct proxy_discovery discovery;
     char *answers;
     unsigned found, ends;
 };
@@ -26,8 +26,8 @@ static void answer_send(struct rt_http_request *request) {
     rt_http_reply(request, line ? 200 : 403, "application/json", rt_bytes_of(line ? line : ""));
 }
 
-static void on_found(struct proxy_census *census, const struct proxy_target *broker) {
-    struct run *run = rt_container_of(census, struct run, census);
+static void on_found(struct proxy_discovery *discovery, const struct proxy_target *broker) {
+    struct run *run = rt_container_of(discovery, struct run, discovery);
     struct proxy_target again;
     char text[PROXY_TARGET_SIZE];
     proxy_target_print(broker, text);
@@ -37,8 +37,8 @@ static void on_found(struct proxy_census *census, const struct proxy_target *bro
     run->found++;
 }
 
-static void on_done(struct proxy_census *census, rt_err err) {
-    struct run *run = rt_container_of(census, struct run, census);
+static void on_done(struct proxy_discovery *discovery, rt_err err) {
+    struct run *run = rt_container_of(discovery, struct run, discovery);
     assert(err || run->found);
     run->ends++;
 }
@@ -52,7 +52,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     rt_err err = rt_http_server_open(loop, "tcp://0.0.0.0:80", &route, 1, &options, &server, NULL);
     if (!err) err = client_credentials_open(loop, NULL, NULL, &run->shard.credentials, NULL);
     assert(!err);
-    proxy_census_start(&run->census, &run->shard);
+    proxy_discovery_start(&run->discovery, &run->shard);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -61,11 +61,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rt_arena arena = {0};
     struct run run = {.program.boot = boot,
                       .shard.site = &site,
-                      .census = {.found = on_found, .done = on_done},
+                      .discovery = {.found = on_found, .done = on_done},
                       .answers = rt_arena_text(&arena, RT_BYTES(data, size))};
     struct rt_sim *sim = rt_sim_new(&(struct rt_sim_options){.seed = 1});
     rt_sim_start(rt_sim_node_add(sim, "b", 1, &run.program));
-    rt_sim_run_for(sim, PATIENCE_S * RT_NS_PER_S);
+    rt_sim_run_for(sim, TIMEOUT_S * RT_NS_PER_S);
     assert(run.ends == 1 && !rt_sim_failed(sim));
     rt_sim_free(sim);
     rt_arena_fini(&arena);

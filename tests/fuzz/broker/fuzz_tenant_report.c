@@ -12,7 +12,7 @@ static struct broker_tenant_amounts use_of(struct rt_bytes report, unsigned brok
     memcpy(tenant->name, "shop", sizeof("shop"));
     HASH_ADD_KEYPTR(hh, meter.tenants, tenant->name, strlen(tenant->name), tenant);
     while (brokers--) meter_report_read(&meter, report, is_stale);
-    for (const struct meter_figure *at = meter.sizes; at; at = at->hh.next)
+    for (const struct meter_stat *at = meter.sizes; at; at = at->hh.next)
         meter_use_add(tenant, RT_QUOTA_STORED_BYTES, at->value);
     const struct broker_tenant_amounts used = tenant->used;
     HASH_CLEAR(hh, meter.sizes);

@@ -13,7 +13,7 @@
 #include "tests/sim/ledger/world.h"
 
 enum { METRICS_MAX = 200 };
-enum { BOOKIES = 2, LOOPS = 2, FLAGS_MAX = 32, PATIENCE_MS = 120000, SETTLING_MS = 30 };
+enum { BOOKIES = 2, LOOPS = 2, FLAGS_MAX = 32, TIMEOUT_MS = 120000, SETTLING_MS = 30 };
 
 static struct {
     struct world world;
@@ -51,7 +51,7 @@ void stage_wait(const bool *is_done, uint64_t limit_ms) {
 }
 
 void stage_await(const bool *is_done) {
-    stage_wait(is_done, PATIENCE_MS);
+    stage_wait(is_done, TIMEOUT_MS);
     if (!*is_done) rt_panic("a step does not end");
 }
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "broker/forms/offset_stamp.h"
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/segments.h"
 #include "broker/parts/offsets/state.h"
 #include "tests/fuzz/fuzz.h"
@@ -49,16 +49,16 @@ static void check_ties(struct rt_bytes text) {
     struct rt_buf again = {0};
     spans = (struct broker_ledger_list){0};
     for (int64_t i = 1; i <= LEDGERS; i++) broker_ledger_list_append(&spans, 2 * i, ENTRIES);
-    broker_chunk_ties_read(&once, text);
+    broker_chunk_ranges_read(&once, text);
     rt_buf_append(&again, RT_BYTES_LITERAL(";"));
-    broker_chunk_ties_write(&once, &again);
-    broker_chunk_ties_read(&twice, rt_buf_bytes(&again));
+    broker_chunk_ranges_write(&once, &again);
+    broker_chunk_ranges_read(&twice, rt_buf_bytes(&again));
     for (uint64_t passed = 0; passed <= broker_ledger_list_last(&spans); passed++) {
-        const uint64_t limit = broker_chunk_ties_limit(&once, passed);
-        assert(limit <= passed && broker_chunk_ties_limit(&twice, passed) <= limit);
+        const uint64_t limit = broker_chunk_ranges_limit(&once, passed);
+        assert(limit <= passed && broker_chunk_ranges_limit(&twice, passed) <= limit);
     }
-    rt_free(once.ties);
-    rt_free(twice.ties);
+    rt_free(once.ranges);
+    rt_free(twice.ranges);
     rt_buf_fini(&again);
     broker_ledger_list_fini(&spans);
 }

@@ -6,7 +6,7 @@
 
 #include "client/blocking/geminga.h"
 
-enum { PATIENCE_MS = 60000 };
+enum { TIMEOUT_MS = 60000 };
 
 #define CHECK(condition) \
     ((condition) ? (void)0 : (fprintf(stderr, "%s: %s\n", #condition, error.text), exit(1)))
@@ -21,7 +21,7 @@ static void prepare(geminga_halves *halves, const char *id, const char *check_af
 
 static void receive(geminga_consumer *consumer, const char *id) {
     geminga_error error = {.code = 0};
-    geminga_message *message = geminga_receive(consumer, PATIENCE_MS, &error);
+    geminga_message *message = geminga_receive(consumer, TIMEOUT_MS, &error);
     CHECK(message && strcmp(message->data, id) == 0 && strcmp(geminga_half_id(message), id) == 0);
     geminga_ack(consumer, message);
     geminga_message_free(message);

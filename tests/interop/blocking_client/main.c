@@ -6,7 +6,7 @@
 
 #include "client/blocking/geminga.h"
 
-enum { QUEUED = 5000, PATIENCE_MS = 60000 };
+enum { QUEUED = 5000, TIMEOUT_MS = 60000 };
 
 static void check(bool condition, const char *what, const geminga_error *error) {
     if (condition) return;
@@ -39,7 +39,7 @@ static void consume(geminga_client *client, const char *topic) {
     geminga_consumer_options options = {.from_earliest = true, .negative_delay_ms = 10};
     geminga_consumer *consumer = geminga_consumer_open(client, topic, "s", &options, &error);
     check(consumer, "consumer", &error);
-    geminga_message *message = geminga_receive(consumer, PATIENCE_MS, &error);
+    geminga_message *message = geminga_receive(consumer, TIMEOUT_MS, &error);
     check(message, "receive", &error);
     check(strcmp(message->data, "hello") == 0 && strcmp(message->key, "k") == 0, "content", &error);
     check(message->property_count == 1 && strcmp(message->properties[0].value, "1") == 0,
@@ -47,7 +47,7 @@ static void consume(geminga_client *client, const char *topic) {
     geminga_negative_ack(consumer, message);
     geminga_message_free(message);
     do {  // the message is redelivered, and so are the ones after it
-        message = geminga_receive(consumer, PATIENCE_MS, &error);
+        message = geminga_receive(consumer, TIMEOUT_MS, &error);
         check(message, "again", &error);
         bool is_again = strcmp(message->data, "hello") == 0;
         if (is_again) geminga_ack(consumer, message);
@@ -56,7 +56,7 @@ static void consume(geminga_client *client, const char *topic) {
         if (is_again) break;
     } while (true);
     for (int i = 0; i < QUEUED; i++) {
-        message = geminga_receive(consumer, PATIENCE_MS, &error);
+        message = geminga_receive(consumer, TIMEOUT_MS, &error);
         check(message && strtol(message->data, NULL, 10) == i, "order", &error);
         if (i == QUEUED - 1) geminga_ack_up_to(consumer, message);
         geminga_message_free(message);
@@ -75,14 +75,14 @@ static void read_and_seek(geminga_client *client, const char *topic) {
     check(reader, "reader", &error);
     check(!geminga_has_more(reader, &has_more, &error) && has_more, "has more", &error);
     while (!geminga_has_more(reader, &has_more, &error) && has_more) {
-        geminga_message *message = geminga_receive(reader, PATIENCE_MS, &error);
+        geminga_message *message = geminga_receive(reader, TIMEOUT_MS, &error);
         check(message, "read", &error);
         if (count++ == 3) third = message->id;
         geminga_message_free(message);
     }
     check(count == QUEUED + 1, "count", &error);
     check(!geminga_seek(reader, &third, &error), "seek", &error);
-    geminga_message *message = geminga_receive(reader, PATIENCE_MS, &error);
+    geminga_message *message = geminga_receive(reader, TIMEOUT_MS, &error);
     check(message && strcmp(message->data, "2") == 0, "sought", &error);
     geminga_message_free(message);
     geminga_consumer_close(reader);
@@ -126,7 +126,7 @@ static void keep_order(geminga_client *client, const char *topic) {
     geminga_consumer *consumer = geminga_consumer_open(client, topic, "order", &options, &error);
     check(consumer, "exclusive consumer", &error);
     for (int i = 1, last = -2; i <= 3 * QUEUED; i++) {
-        geminga_message *message = geminga_receive(consumer, PATIENCE_MS, &error);
+        geminga_message *message = geminga_receive(consumer, TIMEOUT_MS, &error);
         check(message, "receive in order", &error);
         int number =
             strcmp(message->data, "hello") == 0 ? -1 : (int)strtol(message->data, NULL, 10);
@@ -177,7 +177,7 @@ static void transact(geminga_client *client, const char *topic) {
         geminga_transaction *transaction = geminga_transaction_begin(client, 0, &error);
         check(transaction, "begin to move", &error);
         for (int i = 0; i < MESSAGES; i++) {
-            geminga_message *message = geminga_receive(consumer, PATIENCE_MS, &error);
+            geminga_message *message = geminga_receive(consumer, TIMEOUT_MS, &error);
             check(message, "receive from a transaction", &error);
             check(strtol(message->data, NULL, 10) == MESSAGES + i, message->data, &error);
             geminga_transaction_ack(transaction, consumer, message);
@@ -194,7 +194,7 @@ static void transact(geminga_client *client, const char *topic) {
     geminga_consumer *reader = geminga_consumer_open(client, target, NULL, &options, &error);
     check(reader, "reader of the target", &error);
     for (int i = 0; i < MESSAGES; i++) {
-        geminga_message *message = geminga_receive(reader, PATIENCE_MS, &error);
+        geminga_message *message = geminga_receive(reader, TIMEOUT_MS, &error);
         check(message && strtol(message->data, NULL, 10) == MESSAGES + i, "moved messages", &error);
         geminga_message_free(message);
     }

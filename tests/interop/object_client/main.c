@@ -33,7 +33,7 @@ int main(int argc, char **argv) {
                                                    .bucket = argv[3],
                                                    .region = argc > 4 ? argv[4] : NULL,
                                                    .part_bytes = CLAIM_PART,
-                                                   .patience_ms = 5000};
+                                                   .wait_timeout_ms = 5000};
     user_start_real(&user);
     if (user_open(&user, &settings)) {
         printf("failed to open: %s\n", user.why.text);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COUNT = 10, PATIENCE_MS = 60000 };
+enum { COUNT = 10, TIMEOUT_MS = 60000 };
 
 #define CHECK(condition)                                                \
     do {                                                                \
@@ -59,7 +59,7 @@ static void consuming(pulsar_client_t *client, const char *topic) {
     SUCCEEDS(pulsar_client_subscribe(client, topic, "my-subscription", conf, &consumer));
     produce(client, topic);
     for (int i = 0; i < COUNT; i++) {
-        SUCCEEDS(pulsar_consumer_receive_with_timeout(consumer, &message, PATIENCE_MS));
+        SUCCEEDS(pulsar_consumer_receive_with_timeout(consumer, &message, TIMEOUT_MS));
         expect(message, i);
         SUCCEEDS(pulsar_consumer_acknowledge(consumer, message));
         pulsar_message_free(message);
@@ -78,7 +78,7 @@ static void reading(pulsar_client_t *client, const char *topic) {
     SUCCEEDS(
         pulsar_client_create_reader(client, topic, pulsar_message_id_earliest(), conf, &reader));
     while (pulsar_reader_has_message_available(reader, &more) == pulsar_result_Ok && more) {
-        SUCCEEDS(pulsar_reader_read_next_with_timeout(reader, &message, PATIENCE_MS));
+        SUCCEEDS(pulsar_reader_read_next_with_timeout(reader, &message, TIMEOUT_MS));
         expect(message, count++);
         pulsar_message_free(message);
     }

@@ -1,8 +1,8 @@
 // Usage: transfer_client URL COUNT ACCOUNTS RUNNING: COUNT transfers, RUNNING at the same time.
 //
-// Prints `ready` when the accounts exist, a line of figures every ten seconds, and `moved`. After a
-// line of input all readers read to the end, and one more reads everything again. The last line has
-// the figures of all. The exit status is 1 after a fault.
+// Prints `ready` when the accounts exist, a line of statistics every ten seconds, and `moved`.
+// After a line of input all readers read to the end, and one more reads everything again. The last
+// line has the statistics of all. The exit status is 1 after a fault.
 #include "tests/interop/transfer_client/transfers.h"
 
 #include <inttypes.h>
@@ -43,7 +43,7 @@ bool step_of(const struct client_message *message, struct step *step) {
     return true;
 }
 
-static uint64_t figures_print(unsigned readers) {
+static uint64_t stats_print(unsigned readers) {
     const struct movers_counts moved = movers_counts(run.movers);
     uint64_t faults = 0;
     printf("seconds=%" PRIu64 " committed=%" PRIu64 " aborted=%" PRIu64 " unknown=%" PRIu64
@@ -62,7 +62,7 @@ static uint64_t figures_print(unsigned readers) {
 }
 
 static void report_fire(struct rt_timer *timer) {
-    (void)figures_print(CHECKERS - 1);
+    (void)stats_print(CHECKERS - 1);
     rt_timer_after(timer, REPORT_S * RT_NS_PER_S);
 }
 
@@ -130,5 +130,5 @@ int main(int argc, char **argv) {
     rt_task_init(&run.task, finish_run, "test finish");
     rt_post(run.loop, &run.task);
     rt_latch_wait(run.checked);
-    return figures_print(CHECKERS) > 0;
+    return stats_print(CHECKERS) > 0;
 }

@@ -269,7 +269,7 @@ Test(amqp_link, a_stalled_queue_fails_publishes_and_gets_no_more_until_it_answer
     world_open(1, true);
     queue.is_stalled = true;
     run(publish, 2);
-    pass(AMQP_LINK_PATIENCE_MS - 2000);
+    pass(AMQP_LINK_TIMEOUT_MS - 2000);
     cr_assert(!client.answered);
     pass(3000);
     cr_assert(client.results[AMQP_QUEUE_FAILED] == 2);
@@ -285,7 +285,7 @@ Test(amqp_link, a_full_memory_queue_may_delay_a_publish_for_long) {
     world_open(1, false);
     queue.is_stalled = true;
     run(publish, 1);
-    pass(AMQP_LINK_PATIENCE_MS + 5000);
+    pass(AMQP_LINK_TIMEOUT_MS + 5000);
     run(answer_last, 1);
     cr_assert(client.results[AMQP_QUEUE_OK] == 1);
     rt_sim_free(world.sim);

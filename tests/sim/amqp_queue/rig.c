@@ -427,11 +427,11 @@ void rig_unload(void) {
     act_perform(unload_run, 0);
 }
 
-struct amqp_queue_figures rig_figures(void) {
-    struct amqp_queue_figures figures;
-    bool is_open = amqp_queues_figures(&rig.server, rig.record.address.id, &figures);
+struct amqp_queue_stats rig_stats(void) {
+    struct amqp_queue_stats stats;
+    bool is_open = amqp_queues_stats(&rig.server, rig.record.address.id, &stats);
     assert(is_open);
-    return figures;
+    return stats;
 }
 
 // The rig has no listener.

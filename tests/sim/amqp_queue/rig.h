@@ -56,6 +56,6 @@ void rig_send(unsigned end, struct amqp_queue_request request);
 void rig_publish(unsigned count);  // from the first end
 void rig_change_terms(void);
 void rig_unload(void);
-struct amqp_queue_figures rig_figures(void);
+struct amqp_queue_stats rig_stats(void);
 
 #endif

@@ -90,9 +90,9 @@ Test(amqp_queue, a_new_attachment_takes_a_consumer_over) {
     rig_detach(0, false);
     rig_detach(1, true);
     rig_wait_ms(RIG_GRACE_MS - 10);
-    cr_assert_eq(rig_figures().unacked, 2);
+    cr_assert_eq(rig_stats().unacked, 2);
     rig_wait_ms(20);
-    cr_assert(rig_figures().ready == 2 && rig_figures().consumers == 0);
+    cr_assert(rig_stats().ready == 2 && rig_stats().consumers == 0);
     rig_close();
 }
 
@@ -138,9 +138,9 @@ Test(amqp_queue, a_policy_acts_on_waiting_messages_and_its_ttl_may_be_years) {
     rig_change_terms();
     rt_sim_clock_jump(rig.node, (int64_t)((terms->message_ttl_ms - 100000) * RT_NS_PER_MS));
     rig_wait_ms(99990);
-    cr_assert(rig_figures().overflowed == 2 && rig_figures().expired == 0);
+    cr_assert(rig_stats().overflowed == 2 && rig_stats().expired == 0);
     rig_wait_ms(10);
-    cr_assert(rig_figures().expired == 3 && rig.copies[0][5] == 1);
+    cr_assert(rig_stats().expired == 3 && rig.copies[0][5] == 1);
     rig_close();
 }
 
@@ -156,7 +156,7 @@ Test(amqp_queue, retries_wait_longer_each_time) {
     for (unsigned i = 0; i < 3; i++) {
         settle(0, 1, AMQP_OUTCOME_FAIL);
         rig_wait_ms(delays_ms[i] - 2);
-        cr_assert_eq(rig_figures().delayed, 1);
+        cr_assert_eq(rig_stats().delayed, 1);
         rig_wait_ms(4);
         cr_assert_eq(rig.ends[0].delivery.delivery.delivery_count, i + 1);
     }
@@ -168,7 +168,7 @@ Test(amqp_queue, retries_wait_longer_each_time) {
 Test(amqp_queue, declares_gets_and_consumers_keep_a_queue_from_expiring) {
     const enum amqp_request_kind kinds[] = {AMQP_REQUEST_DECLARE, AMQP_REQUEST_GET,
                                             AMQP_REQUEST_CONSUME, AMQP_REQUEST_PUBLISH,
-                                            AMQP_REQUEST_CANCEL,  AMQP_REQUEST_FIGURES};
+                                            AMQP_REQUEST_CANCEL,  AMQP_REQUEST_STATS};
     rig_open(1);
     terms->expires_ms = 1000;
     join(0);
@@ -297,7 +297,7 @@ Test(amqp_queue, a_purge_that_has_timed_out_removes_no_later_publish) {
     rig_wait_ms(31000);
     rig_publish(1);
     rig_wait_ms(10000);
-    cr_assert_eq(rig_figures().ready, 2);
+    cr_assert_eq(rig_stats().ready, 2);
     rig_close();
 }
 
@@ -314,10 +314,10 @@ Test(amqp_queue, a_full_memory_queue_delays_publishes_and_later_refuses_them) {
         cr_assert_eq(rig.ends[0].answers, 1);
         rig_wait_ms(2000);
         rig_publish(1);
-        cr_assert_eq(rig_figures().refused, 2);
+        cr_assert_eq(rig_stats().refused, 2);
         rig_send(0, REQUEST(PURGE, .consumer = 0));
         rig_publish(1);
-        cr_assert_eq(rig_figures().ready, 1);
+        cr_assert_eq(rig_stats().ready, 1);
         rig_close();
     }
 }
@@ -328,7 +328,7 @@ Test(amqp_queue, a_memory_queue_that_grows_keeps_little_in_memory) {
     rig.server.memory_queues.limit_bytes = 128 << 10;
     join(0);
     rig_publish(RIG_MESSAGES);
-    cr_assert_eq(rig_figures().ready, RIG_MESSAGES);
+    cr_assert_eq(rig_stats().ready, RIG_MESSAGES);
     cr_assert_lt(rt_budget_used(&rig.server.memory_queues), 64 << 10);
     rig_send(0, REQUEST(PURGE, .consumer = 0));
     rig_wait_ms(10);
@@ -448,7 +448,7 @@ static void all_expire_and_check(void) {
         CHECK(rig.is_acked[number]);
         CHECK(rig.copies[0][number] == copies && rig.copies[1][number] == copies);
     }
-    const struct amqp_queue_figures left = rig_figures();
+    const struct amqp_queue_stats left = rig_stats();
     CHECK(!left.ready_bytes && !left.unacked_bytes && !left.dead_waiting && !rig.notes.holders);
 }
 

@@ -7,7 +7,7 @@
 #include "bookie/client/ledger_internal.h"
 #include "broker/storage/log/origin.h"
 
-enum { POLL_US = 500, IDLE_POLL_US = 20000, STEP_PATIENCE_MS = 300, SESSION_MS = 3000 };
+enum { POLL_US = 500, IDLE_POLL_US = 20000, STEP_TIMEOUT_MS = 300, SESSION_MS = 3000 };
 
 struct stage stage;
 static const char *stranger;  // of broker_register, until a host has done it
@@ -114,7 +114,7 @@ static void step_begin(struct host_process *self) {
 
 // A step whose host has failed is left behind. It has no successor, and may complete later.
 static bool is_due(const struct host_process *self) {
-    bool is_late = rt_sim_now(stage.world.sim) - stage.stepped_ns > STEP_PATIENCE_MS * RT_NS_PER_MS;
+    bool is_late = rt_sim_now(stage.world.sim) - stage.stepped_ns > STEP_TIMEOUT_MS * RT_NS_PER_MS;
     if (!self->is_registered || self->is_busy || stage.step_count >= stage.step_limit) return false;
     if (!is_late) return !stage.stepping && self->host == &stage.hosts[stage.step_count % HOSTS];
     if (stage.stepping) stage.steps[stage.step_count - 1].is_left = true;

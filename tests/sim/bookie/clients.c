@@ -7,7 +7,7 @@
 enum {
     TICK_US = 2000,
     BURST = 6,
-    PATIENCE_MS = 500,
+    TIMEOUT_MS = 500,
     PACKET_HEAD = 256,
     CHECKS = WORLD_LEDGERS * (WORLD_ENTRIES + 1)  // behind its entries each ledger is probed
 };
@@ -241,7 +241,7 @@ static bool is_waiting_in_vain(const struct world_client *client) {
     bool waits = false;
     for (unsigned i = 0; i < WORLD_SLOTS; i++) waits |= client->slots[i].used;
     uint64_t silent_ns = rt_loop_clock(client->loop) - client->heard_ns;
-    return client->is_up && waits && silent_ns > PATIENCE_MS * RT_NS_PER_MS;
+    return client->is_up && waits && silent_ns > TIMEOUT_MS * RT_NS_PER_MS;
 }
 
 static void on_tick(struct rt_timer *timer) {

@@ -17,8 +17,8 @@ static bool is_reached(struct rt_sim_condition *condition) {
 
 void world_await(struct world *world, bool (*done)(const struct world *world), const char *what) {
     struct goal goal = {.condition = {is_reached}, .world = world, .done = done};
-    uint64_t patience_s = world->options.patience_s ? world->options.patience_s : AWAIT_S;
-    if (!rt_sim_run_until(world->sim, &goal.condition, patience_s * RT_NS_PER_S))
+    uint64_t timeout_s = world->options.timeout_s ? world->options.timeout_s : AWAIT_S;
+    if (!rt_sim_run_until(world->sim, &goal.condition, timeout_s * RT_NS_PER_S))
         rt_sim_fail(world->sim, "%s", what);
 }
 

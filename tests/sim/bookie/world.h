@@ -79,7 +79,7 @@ struct world_options {
     unsigned shards;
     uint64_t failing_call;  // number of the bookie's disk call that fails, once; 0: none
     rt_err failing_err;     // RT_EIO or RT_ENOSPACE (rt_sim_disk_fail_call)
-    uint64_t patience_s;    // limit of world_await(), in simulated time; 0: two minutes
+    uint64_t timeout_s;     // limit of world_await(), in simulated time; 0: two minutes
     const char *replay;
 };
 
@@ -150,7 +150,7 @@ struct world {
 
 void world_open(struct world *world, const struct world_options *options);
 void world_close(struct world *world);
-// Runs until `done` returns true. After patience_s the run fails with this message.
+// Runs until `done` returns true. After timeout_s the run fails with this message.
 void world_await(struct world *world, bool (*done)(const struct world *world), const char *what);
 
 // maker.c: creates the layout and the ledgers of the cluster, and deletes some ledgers later

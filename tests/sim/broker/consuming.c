@@ -5,7 +5,7 @@
 #include "tests/sim/broker/world.h"
 
 enum { RANGE = (1 << 16) / PEERS + 1 };  // hash slots of each consumer
-enum { PATIENCE_MS = 20000, PAUSE_MS = 200, QUEUE_MAX = 40, STATS_MS = 200 };
+enum { TIMEOUT_MS = 20000, PAUSE_MS = 200, QUEUE_MAX = 40, STATS_MS = 200 };
 
 static const char topic[] = "persistent://public/default/t";
 static const char *const names[CONSUMERS] = {"one", "all", "keys"};
@@ -267,7 +267,7 @@ void consumer_turn(struct consumer *consumer) {
     uint64_t now_ns = peer_now(peer);
     if (consumer->state == AWAY && now_ns >= consumer->retry_ns) return subscribe(consumer);
     if ((consumer->state == COMING || consumer->state == LEAVING) &&
-        now_ns - consumer->since_ns > PATIENCE_MS * RT_NS_PER_MS)
+        now_ns - consumer->since_ns > TIMEOUT_MS * RT_NS_PER_MS)
         return peer_hang_up(peer);
     if (consumer->state != THERE) return;
     uint64_t draw = world->is_ending ? UINT64_MAX : peer_draw(peer, 300);

@@ -3,7 +3,7 @@
 
 #include "tests/sim/broker/world.h"
 
-enum { TICK_MS = 30, PING_MS = 40, PATIENCE_MS = 3000, REDIAL_MS = 300 };
+enum { TICK_MS = 30, PING_MS = 40, TIMEOUT_MS = 3000, REDIAL_MS = 300 };
 
 static const struct rt_stream_options streams = {.open_timeout_ms = 1000};
 
@@ -131,10 +131,10 @@ static void on_tick(struct rt_timer *timer) {
         peer->proven_ns = now_ns;
         return rt_conn_dial(&peer->conn, peer->loop, "tcp://x:6650", &events, &streams);
     }
-    bool is_silent = now_ns - peer->proven_ns > PATIENCE_MS * RT_NS_PER_MS;
+    bool is_silent = now_ns - peer->proven_ns > TIMEOUT_MS * RT_NS_PER_MS;
     if (!peer->is_connected && peer->is_dialing && is_silent) return peer_hang_up(peer);
     if (!peer->is_connected) return;
-    if (peer->ping_ns && now_ns - peer->ping_ns > PATIENCE_MS * RT_NS_PER_MS)
+    if (peer->ping_ns && now_ns - peer->ping_ns > TIMEOUT_MS * RT_NS_PER_MS)
         return peer_hang_up(peer);
     if (peer->index < PRODUCERS) producer_turn(peer);
     for (unsigned i = 0; i < CONSUMERS; i++) consumer_turn(&peer->consumers[i]);

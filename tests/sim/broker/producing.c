@@ -15,7 +15,7 @@ enum {
     DELAY_MS = 1500,
     LONG_DELAY_MS = 61000,  // the broker stores the index of such delays in ledgers
     PAUSE_MS = 200,
-    ATTACH_PATIENCE_MS = 20000
+    ATTACH_TIMEOUT_MS = 20000
 };
 
 static const char topic[] = "persistent://public/default/t";
@@ -125,8 +125,7 @@ void producer_turn(struct peer *peer) {
     struct producer *producer = &peer->producer;
     uint64_t now_ns = peer_now(peer);
     if (producer->state == AWAY && now_ns >= producer->retry_ns) return attach(peer);
-    if (producer->state == COMING &&
-        now_ns - producer->since_ns > ATTACH_PATIENCE_MS * RT_NS_PER_MS)
+    if (producer->state == COMING && now_ns - producer->since_ns > ATTACH_TIMEOUT_MS * RT_NS_PER_MS)
         return peer_hang_up(peer);
     if (producer->state != THERE) return;
     bool makes = !world->is_ending && has_begun(world) && peer_draw(peer, PAUSES) == 0;

@@ -10,7 +10,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/client/brokers.h"
 
-enum { MESSAGES = 400, SLOTS = 50, BIG = 9000, PATIENCE_S = 600, SEEDS = 200, MEMORY_SPARE = 4096 };
+enum { MESSAGES = 400, SLOTS = 50, BIG = 9000, TIMEOUT_S = 600, SEEDS = 200, MEMORY_SPARE = 4096 };
 enum { FLUSHED = 5 };  // fewer messages than fill a batch
 
 // State of the client's process. The process never crashes, so the pointers stay valid.
@@ -159,7 +159,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     world.loop = rt_machine_loop(machine, 0);
     struct client_options options = {
         .service_url = world.brokers.has_two_clusters ? "pulsar://b1" : "pulsar://b1,b2",
-        .operation_timeout_ms = PATIENCE_S * 1000,
+        .operation_timeout_ms = TIMEOUT_S * 1000,
         .connect_timeout_ms = 1000,
         .keep_alive_ms = 3000,
         .backoff_max_ms = 1000};
@@ -177,7 +177,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
                                                 .compression = compression,
                                                 .pending_max = 20,
                                                 .send_timeout_ms = RT_NO_TIMEOUT};
-    if (flushes) producing.batch_delay_us = UINT64_C(2000000) * PATIENCE_S;
+    if (flushes) producing.batch_delay_us = UINT64_C(2000000) * TIMEOUT_S;
     struct client_consumer_options consuming = {
         .topics = topics, .topic_count = 1, .subscription = "s", .queue_size = 30};
     consuming.acks_within_batches = rt_random_chance(rt_loop_random(world.loop), 500000);
@@ -250,14 +250,14 @@ static void world_run(uint64_t seed, void (*trouble)(struct rt_sim_event *, stru
     rt_sim_start(world.node);
     world.trouble = (struct rt_sim_event){.run = trouble, .name = "trouble"};
     if (seed > 1) rt_sim_schedule(world.brokers.sim, &world.trouble, RT_NS_PER_MS);
-    bool is_done = rt_sim_run_until(world.brokers.sim, &over, PATIENCE_S * RT_NS_PER_S);
+    bool is_done = rt_sim_run_until(world.brokers.sim, &over, TIMEOUT_S * RT_NS_PER_S);
     if (!is_done)
         rt_sim_fail(world.brokers.sim, "%u sent, %u acknowledged, %u arrived", world.sent,
                     world.acknowledged, world.arrived);
     if (rt_sim_failed(world.brokers.sim)) return;
     rt_task_init(&close, close_run, "test close");
     rt_post(world.loop, &close);
-    if (!rt_sim_run_until(world.brokers.sim, &closed, PATIENCE_S * RT_NS_PER_S))
+    if (!rt_sim_run_until(world.brokers.sim, &closed, TIMEOUT_S * RT_NS_PER_S))
         rt_sim_fail(world.brokers.sim, "the client does not close");
 }
 

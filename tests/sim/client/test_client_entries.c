@@ -11,7 +11,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/client/brokers.h"
 
-enum { ENTRIES = 300, SOURCE_LEDGER = 7, PATIENCE_S = 600, SEEDS = 200, MARKER = 12 };
+enum { ENTRIES = 300, SOURCE_LEDGER = 7, TIMEOUT_S = 600, SEEDS = 200, MARKER = 12 };
 
 static struct world {
     struct fake_world brokers;
@@ -96,7 +96,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     (void)program;
     world.loop = rt_machine_loop(machine, 0);
     struct client_options options = {.service_url = world.url ? world.url : "pulsar://b1,b2",
-                                     .operation_timeout_ms = PATIENCE_S * 1000,
+                                     .operation_timeout_ms = TIMEOUT_S * 1000,
                                      .connect_timeout_ms = 1000,
                                      .keep_alive_ms = 3000,
                                      .backoff_max_ms = 1000,
@@ -206,12 +206,12 @@ static void world_run(uint64_t seed) {
     rt_sim_start(world.node);
     world.trouble = (struct rt_sim_event){.run = trouble_run, .name = "trouble"};
     if (seed > 1) rt_sim_schedule(world.brokers.sim, &world.trouble, RT_NS_PER_MS);
-    if (!rt_sim_run_until(world.brokers.sim, &done, PATIENCE_S * RT_NS_PER_S))
+    if (!rt_sim_run_until(world.brokers.sim, &done, TIMEOUT_S * RT_NS_PER_S))
         rt_sim_fail(world.brokers.sim, "%u sent, %u stored", world.sent, world.done);
     if (rt_sim_failed(world.brokers.sim)) return;
     rt_task_init(&close, close_run, "test close");
     rt_post(world.loop, &close);
-    if (!rt_sim_run_until(world.brokers.sim, &closed, PATIENCE_S * RT_NS_PER_S))
+    if (!rt_sim_run_until(world.brokers.sim, &closed, TIMEOUT_S * RT_NS_PER_S))
         rt_sim_fail(world.brokers.sim, "the client does not close");
 }
 

@@ -6,7 +6,7 @@
 #include "client/transaction.h"
 #include "tests/sim/client/brokers.h"
 
-enum { SEND_TIMEOUT_MS = 500, OPERATION_TIMEOUT_MS = 1000, PATIENCE_S = 60 };
+enum { SEND_TIMEOUT_MS = 500, OPERATION_TIMEOUT_MS = 1000, TIMEOUT_S = 60 };
 
 static struct {
     struct fake_world brokers;
@@ -103,7 +103,7 @@ static void world_run(void) {
     world.program.boot = boot;
     world.node = rt_sim_node_add(world.brokers.sim, "client", 1, &world.program);
     rt_sim_start(world.node);
-    cr_expect(rt_sim_run_until(world.brokers.sim, &condition, PATIENCE_S * RT_NS_PER_S));
+    cr_expect(rt_sim_run_until(world.brokers.sim, &condition, TIMEOUT_S * RT_NS_PER_S));
     cr_expect(!rt_sim_failed(world.brokers.sim), "%s", rt_sim_failure(world.brokers.sim));
     rt_sim_free(world.brokers.sim);
 }

@@ -4,7 +4,7 @@
 
 #include "tests/sim/compaction/world.h"
 
-enum { PATIENCE_S = 600, RETRY_MS = 100, KILL_MS = 2 };
+enum { TIMEOUT_S = 600, RETRY_MS = 100, KILL_MS = 2 };
 
 static struct compacted_world *self;
 
@@ -96,14 +96,14 @@ static bool is_over(struct rt_sim_condition *condition) {
 
 bool compacted_step(void (*step)(struct rt_task *task)) {
     struct rt_sim_condition loaded = {is_loaded}, over = {is_over};
-    uint64_t patience_ns = PATIENCE_S * RT_NS_PER_S;
+    uint64_t timeout_ns = TIMEOUT_S * RT_NS_PER_S;
     self->is_over = false;
-    if (!rt_sim_run_until(self->base.sim, &loaded, patience_ns))
+    if (!rt_sim_run_until(self->base.sim, &loaded, timeout_ns))
         rt_sim_fail(self->base.sim, "the topic is not loaded");
     if (!self->topic) return false;
     rt_task_init(&self->step, step, "test.step");
     rt_post(self->loop, &self->step);
-    if (!rt_sim_run_until(self->base.sim, &over, patience_ns))
+    if (!rt_sim_run_until(self->base.sim, &over, timeout_ns))
         rt_sim_fail(self->base.sim, "a step does not end");
     return self->is_over;
 }
@@ -164,12 +164,12 @@ bool compacted_publish(struct compacted_world *world, unsigned count) {
 // COMPACTING
 
 static void compact_look(struct rt_timer *timer) {
-    enum broker_compaction_status status = broker_compaction_figures(self->topic).status;
+    enum broker_compaction_status status = broker_compaction_stats(self->topic).status;
     self->is_over = status != BROKER_COMPACTION_RUNNING;
     if (!self->is_over) rt_timer_after(timer, RT_NS_PER_MS);
     self->has_failed = status == BROKER_COMPACTION_ERROR;
     if (self->has_failed && !self->may_fail)
-        rt_sim_fail(self->base.sim, "%s", broker_compaction_figures(self->topic).error);
+        rt_sim_fail(self->base.sim, "%s", broker_compaction_stats(self->topic).error);
 }
 
 static void compact(struct rt_task *task) {

@@ -278,7 +278,7 @@ Test(sim_kafka_cleanup, a_tombstone_ages_from_its_first_compaction_also_on_the_n
     cluster_stop(client.broker);
     expect_after(5, "..aB");
     expect_after(20, "..aB");  // it has the last offset
-    uint64_t runs = broker_compaction_figures(loaded()).successes;
+    uint64_t runs = broker_compaction_stats(loaded()).successes;
     cr_assert_eq(produce("cde"), 4);
     expect_after(5, "..a.cde");
     cr_assert_leq(runs, 1);
@@ -300,7 +300,7 @@ Test(sim_kafka_cleanup, lags_and_the_dirty_ratio_decide_when) {
     configure("max.compaction.lag.ms", "9000000");
     configure("min.cleanable.dirty.ratio", "0.01");
     expect_after(15, ".a..defbc");
-    cr_assert_eq(broker_compaction_figures(loaded()).successes, 3);
+    cr_assert_eq(broker_compaction_stats(loaded()).successes, 3);
     end();
 }
 
@@ -316,9 +316,9 @@ Test(sim_kafka_cleanup, retention_also_ends_compacted_records) {
     expect_after(5, "...cdefghi");
     configure("retention.bytes", "500");
     expect_after(5, "......fghi");
-    uint64_t runs = broker_compaction_figures(loaded()).successes;
+    uint64_t runs = broker_compaction_stats(loaded()).successes;
     expect_after(5, "......fghi");
-    cr_assert_eq(broker_compaction_figures(loaded()).successes, runs);
+    cr_assert_eq(broker_compaction_stats(loaded()).successes, runs);
     end();
 }
 
@@ -332,7 +332,7 @@ Test(sim_kafka_cleanup, compacted_records_outlive_the_policy_until_retention_end
     expect_after(5, ".abbbbb");
     configure("retention.ms", "1000");
     expect_after(5, ".......");
-    cr_assert_eq(broker_compaction_figures(loaded()).ledger, -1);
+    cr_assert_eq(broker_compaction_stats(loaded()).ledger, -1);
     configure("cleanup.policy", "compact");
     produce("cc");
     expect_after(5, "........c");
@@ -359,7 +359,7 @@ static void log_check(uint64_t seed, const char *sent, bool is_settled) {
 static void owner_disturb_in_run(struct rt_random *random) {
     unsigned owner = cluster_owner(FULL), fault = (unsigned)rt_random_below(random, 3);
     for (unsigned ms = 0;
-         ms < 3 * SECOND && broker_compaction_figures(loaded()).status != BROKER_COMPACTION_RUNNING;
+         ms < 3 * SECOND && broker_compaction_stats(loaded()).status != BROKER_COMPACTION_RUNNING;
          ms++)
         cluster_pass_ms(1);
     cluster_pass_ms(rt_random_below(random, UINT64_C(4) << rt_random_below(random, 7)));
@@ -448,9 +448,9 @@ Test(sim_kafka_directory, a_broker_stops_in_any_step_of_a_request, .description 
     struct test_seeds seeds = test_seeds_begin(8, NULL, 0);
     for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
         const struct proto_kafka_describe_log_dirs_request dirs = {0};
-        struct proto_kafka_create_topics_request_topic wish = {
+        struct proto_kafka_create_topics_request_topic requested = {
             .name = RT_BYTES_LITERAL("u"), .num_partitions = 3, .replication_factor = 3};
-        const struct proto_kafka_create_topics_request creation = {.topics = &wish,
+        const struct proto_kafka_create_topics_request creation = {.topics = &requested,
                                                                    .topics_count = 1};
         begin(seed);
         sim_kafka_send(&client, &proto_kafka_metadata_api, 12,

@@ -6,7 +6,7 @@
 
 #include "broker/config/log_configs.h"
 #include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/chunk_ties.h"
+#include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "tests/sim/kafka/chunking.h"
@@ -25,10 +25,10 @@ static void begin(bool has_policy) {
 }
 
 static const struct broker_compacted *compact(void) {
-    uint64_t before = broker_compaction_figures(the_topic()).successes;
+    uint64_t before = broker_compaction_stats(the_topic()).successes;
     cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/compaction", NULL), 204);
     cluster_pass_ms(5000);
-    cr_assert_gt(broker_compaction_figures(the_topic()).successes, before);
+    cr_assert_gt(broker_compaction_stats(the_topic()).successes, before);
     return broker_compaction_of(the_topic())->compacted;
 }
 
@@ -616,7 +616,7 @@ static void save_and_search(void *topic) {
     struct broker_offsets *offsets = broker_offsets_of(topic);
     offsets->wants_save = true;
     rt_timer_after(&offsets->timer, 0);
-    broker_chunk_ties_search(offsets, 42);
+    broker_chunk_ranges_search(offsets, 42);
 }
 
 Test(sim_compacted_chunks, a_search_that_ends_during_a_save_is_stored_too) {

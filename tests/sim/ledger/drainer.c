@@ -58,9 +58,9 @@ static bool is_ended(struct rt_sim_condition *condition) {
     return rt_container_of(condition, struct ended, condition)->drainer->has_ended;
 }
 
-bool drainer_has_ended(unsigned index, unsigned patience_s) {
+bool drainer_has_ended(unsigned index, unsigned timeout_s) {
     struct ended ended = {{is_ended}, &drainers[index]};
-    return rt_sim_run_until(world.sim, &ended.condition, patience_s * RT_NS_PER_S);
+    return rt_sim_run_until(world.sim, &ended.condition, timeout_s * RT_NS_PER_S);
 }
 
 enum drain_state drainer_run(const char *bookie, enum drain_action action, bool waits) {

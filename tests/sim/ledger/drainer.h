@@ -27,7 +27,7 @@ extern struct drainer drainers[DRAINERS];
 void drainers_init(void);
 // Starts the command and does not wait for it.
 void drainer_start(unsigned index, const char *bookie, enum drain_action action, bool waits);
-bool drainer_has_ended(unsigned index, unsigned patience_s);
+bool drainer_has_ended(unsigned index, unsigned timeout_s);
 // The same, and waits for its end. Returns the state that the command prints.
 enum drain_state drainer_run(const char *bookie, enum drain_action action, bool waits);
 

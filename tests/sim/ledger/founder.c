@@ -4,7 +4,7 @@
 #include "bookie/server/node/layout.h"
 #include "tests/sim/ledger/world.h"
 
-enum { PATIENCE_S = 600 };
+enum { TIMEOUT_S = 600 };
 
 struct founder {
     struct rt_sim_program program;
@@ -49,7 +49,7 @@ bool world_found(struct world *world) {
         rt_sim_node_add(world->sim, world_name(world, "founder"), 1, &founder.program);
     if (!rt_sim_is_running(world->service.sim_node)) rt_sim_start(world->service.sim_node);
     rt_sim_start(node);
-    bool is_done = rt_sim_run_until(world->sim, &founder.founded, PATIENCE_S * RT_NS_PER_S);
+    bool is_done = rt_sim_run_until(world->sim, &founder.founded, TIMEOUT_S * RT_NS_PER_S);
     rt_sim_crash(node, RT_SIM_KILL);
     return is_done;
 }

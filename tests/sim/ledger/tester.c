@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-enum { PATIENCE_S = 600 };
+enum { TIMEOUT_S = 600 };
 
 struct tester tester;
 
@@ -33,7 +33,7 @@ rt_err tester_act(void (*run)(struct tester *tester)) {
     tester.is_done = false;
     rt_task_init(&tester.act, act_run, "test act");
     rt_post(tester.access.loop, &tester.act);
-    cr_assert(rt_sim_run_until(tester.world->sim, &done, PATIENCE_S * RT_NS_PER_S), "no answer: %s",
+    cr_assert(rt_sim_run_until(tester.world->sim, &done, TIMEOUT_S * RT_NS_PER_S), "no answer: %s",
               rt_sim_failure(tester.world->sim));
     return tester.err;
 }

@@ -46,7 +46,7 @@ static void cluster_open(struct cluster *cluster, const struct rt_sim_options *o
             (struct peer){.dial = addresses[i], .redials = true, .ping_every_ns = 5 * MS};
         peer_add(&cluster->clients[i], cluster->sim, client_names[i], 1);
     }
-    rt_sim_connection_patience(cluster->sim, SECOND);
+    rt_sim_connection_timeout(cluster->sim, SECOND);
     for (unsigned i = 0; i < SERVERS; i++) rt_sim_start(cluster->nodes[i]);
     rt_sim_run_for(cluster->sim, MS);
     for (unsigned i = 0; i < SERVERS; i++) rt_sim_start(cluster->clients[i].node);

@@ -27,7 +27,7 @@ static uint64_t run(uint64_t seed, const char *trace_path, uint64_t *events) {
     peer_start(&pinger, sim, "pinger");
     peer_start(&sender, sim, "sender");
     struct rt_sim_node *nodes[] = {server.node, pinger.node, sender.node};
-    rt_sim_connection_patience(sim, SECOND);
+    rt_sim_connection_timeout(sim, SECOND);
     rt_sim_chaos_start(sim, &(struct rt_sim_chaos){.nodes = nodes,
                                                    .node_count = 3,
                                                    .mean_interval_ns = 20 * MS,

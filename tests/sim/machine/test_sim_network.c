@@ -106,7 +106,7 @@ Test(sim_network, a_receiver_that_does_not_read_stalls_its_sender) {
 Test(sim_network, receiver_that_does_not_read_causes_no_connection_timeout) {
     struct pair p;
     pair_open(&p, 6);
-    rt_sim_connection_patience(p.sim, SECOND);
+    rt_sim_connection_timeout(p.sim, SECOND);
     p.server.deaf = true;
     p.client.burst = 100;
     p.client.frame_size = 60000;
@@ -289,7 +289,7 @@ Test(sim_network, cut_link_delays_sent_frames_until_it_heals) {
 Test(sim_network, a_one_way_cut_lets_data_through_until_the_sender_gives_up) {
     struct pair p;
     connected(&p, 17);
-    rt_sim_connection_patience(p.sim, 5 * SECOND);
+    rt_sim_connection_timeout(p.sim, 5 * SECOND);
     unsigned before = p.server.frames;
     rt_sim_cut(p.sim, p.server.node, p.client.node);
     rt_sim_run_for(p.sim, 2 * SECOND);
@@ -331,7 +331,7 @@ Test(sim_network, partition_cuts_only_links_between_its_two_sides) {
 Test(sim_network, a_dial_over_a_cut_link_times_out) {
     struct pair p;
     pair_open(&p, 19);
-    rt_sim_connection_patience(p.sim, 3 * SECOND);
+    rt_sim_connection_timeout(p.sim, 3 * SECOND);
     rt_sim_cut(p.sim, p.client.node, p.server.node);
     pair_start(&p);
     rt_sim_run_for(p.sim, 2 * SECOND);
@@ -357,7 +357,7 @@ Test(sim_network, a_dial_over_a_cut_link_connects_when_it_heals) {
 Test(sim_network, half_open_connection_is_detected_only_by_a_timeout) {
     struct pair p;
     connected(&p, 21);
-    rt_sim_connection_patience(p.sim, 4 * SECOND);
+    rt_sim_connection_timeout(p.sim, 4 * SECOND);
     rt_sim_half_open(p.sim, p.server.node, p.client.node);
     rt_sim_run_for(p.sim, 3 * SECOND);
     cr_assert_eq(p.server.why_count[RT_ERESET], 1,

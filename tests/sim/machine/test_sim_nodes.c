@@ -91,7 +91,7 @@ Test(sim_nodes, data_sent_to_an_unpowered_host_is_answered_when_it_is_back) {
 Test(sim_nodes, sender_to_an_unpowered_host_times_out) {
     struct pair p;
     pair_open(&p, 5);
-    rt_sim_connection_patience(p.sim, 10 * SECOND);
+    rt_sim_connection_timeout(p.sim, 10 * SECOND);
     p.client.ping_every_ns = SECOND;
     pair_connect(&p);
     rt_sim_crash(p.server.node, RT_SIM_POWER_LOSS);
@@ -105,7 +105,7 @@ Test(sim_nodes, sender_to_an_unpowered_host_times_out) {
 Test(sim_nodes, dial_to_an_unpowered_host_waits_until_the_host_is_back) {
     struct pair p;
     pair_open(&p, 6);
-    rt_sim_connection_patience(p.sim, 10 * SECOND);
+    rt_sim_connection_timeout(p.sim, 10 * SECOND);
     pair_start(&p);
     rt_sim_crash(p.client.node, RT_SIM_KILL);
     rt_sim_crash(p.server.node, RT_SIM_POWER_LOSS);

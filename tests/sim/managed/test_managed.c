@@ -8,7 +8,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/managed/world.h"
 
-enum { TROUBLE_S = 10, PATIENCE_S = 600, SEEDS = 130 };
+enum { TROUBLE_S = 10, TIMEOUT_S = 600, SEEDS = 130 };
 
 static struct topic_world world;
 
@@ -62,7 +62,7 @@ static void world_end(void) {
     world.is_ending = true;
     rt_sim_crash(world.nodes[0], RT_SIM_KILL);
     rt_sim_start(world.nodes[0]);
-    bool is_over = rt_sim_run_until(world.base.sim, &read, PATIENCE_S * RT_NS_PER_S);
+    bool is_over = rt_sim_run_until(world.base.sim, &read, TIMEOUT_S * RT_NS_PER_S);
     if (!is_over && !rt_sim_failed(world.base.sim))
         rt_sim_fail(world.base.sim, "the topic could not be read to its end");
     for (uint32_t i = 0; i < world.numbers && is_over && !rt_sim_failed(world.base.sim); i++) {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { STEP_MS = 20, PATIENCE_MS = 60000, PAYLOAD = 100 };
+enum { STEP_MS = 20, TIMEOUT_MS = 60000, PAYLOAD = 100 };
 
 // TURNS
 
@@ -56,7 +56,7 @@ static rt_err step_take(struct step *step) {
     struct user *user = step->user;
     hand_in_turn(&user->hand, step_run, &step->task);
     hand_settle(&user->hand);
-    for (unsigned ms = 0; !step->is_over && ms < PATIENCE_MS; ms += STEP_MS)
+    for (unsigned ms = 0; !step->is_over && ms < TIMEOUT_MS; ms += STEP_MS)
         user_pass_ms(user, STEP_MS);
     step->is_left = !step->is_over;
     if (step->is_left) return RT_ETIMEDOUT;
@@ -273,7 +273,7 @@ unsigned user_append(struct user *user, unsigned count) {
     *adding = (struct adding){.user = user, .count = count};
     hand_in_turn(&user->hand, append_run, &adding->task);
     hand_settle(&user->hand);
-    for (unsigned ms = 0; adding->pending && ms < PATIENCE_MS; ms += STEP_MS)
+    for (unsigned ms = 0; adding->pending && ms < TIMEOUT_MS; ms += STEP_MS)
         user_pass_ms(user, STEP_MS);
     unsigned failed = adding->failed + adding->pending;
     adding->is_left = adding->pending > 0;

@@ -6,7 +6,7 @@
 
 #include "tests/sim/meta/world.h"
 
-static void lane_next(struct rt_timer *timer);
+static void worker_next(struct rt_timer *timer);
 static void client_open(struct world_client *self);
 
 static struct rt_bytes key_path(unsigned key, char path[16]) {
@@ -53,25 +53,25 @@ static enum history_result result_of(rt_err err, int32_t zk_err) {
 }
 
 // Rule 7: a client gets the event of a watched znode before a read shows the change.
-static void watch_check(struct world_client *self, struct world_lane *lane) {
-    struct world_key *key = &self->keys[lane->doing.key];
-    bool seen = lane->doing.result == HISTORY_OK;
-    if (lane->arms) {
+static void watch_check(struct world_client *self, struct world_worker *worker) {
+    struct world_key *key = &self->keys[worker->doing.key];
+    bool seen = worker->doing.result == HISTORY_OK;
+    if (worker->arms) {
         key->arming = false;
         key->armed = seen;
-        key->mzxid = lane->doing.mzxid;
-    } else if (key->armed && seen && lane->doing.mzxid > key->mzxid) {
+        key->mzxid = worker->doing.mzxid;
+    } else if (key->armed && seen && worker->doing.mzxid > key->mzxid) {
         rt_sim_fail(self->world->sim, "client %u saw key %u change before its event", self->index,
-                    lane->doing.key);
+                    worker->doing.key);
     }
-    lane->arms = false;
+    worker->arms = false;
 }
 
-static void lane_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    struct world_lane *lane = rt_container_of(op, struct world_lane, op);
-    struct world_client *self = lane->client;
-    struct history_op *doing = &lane->doing;
-    lane->busy = false;
+static void worker_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct world_worker *worker = rt_container_of(op, struct world_worker, op);
+    struct world_client *self = worker->client;
+    struct history_op *doing = &worker->doing;
+    worker->busy = false;
     doing->ended_ns = rt_sim_now(self->world->sim);
     doing->result = result_of(err, op->zk_err);
     doing->answer = self->answers++;
@@ -83,56 +83,60 @@ static void lane_done(struct meta_client_op *op, rt_err err, const struct proto_
     }
     if (!err && doing->kind == HISTORY_SEQUENCE)
         doing->sequence = number_in(rt_bytes_skip(reply->body.path, strlen("/e/s-")));
-    if (doing->kind == HISTORY_READ) watch_check(self, lane);
+    if (doing->kind == HISTORY_READ) watch_check(self, worker);
     bool is_write = doing->kind != HISTORY_READ && doing->kind != HISTORY_SYNC;
     if (!err && is_write) self->acked++;
     history_add(&self->world->history, doing);
     if (doing->kind == HISTORY_SEQUENCE && doing->result == HISTORY_ABSENT) parent_create(self);
     if (self->stopping) return;
     uint64_t pause_us = rt_random_below(&self->world->random, self->world->options.pace_us);
-    rt_timer_after(&lane->pace, pause_us * RT_NS_PER_US);
+    rt_timer_after(&worker->pace, pause_us * RT_NS_PER_US);
 }
 
 // OPERATIONS
 
-static void read_start(struct world_lane *lane) {
-    struct world_client *self = lane->client;
-    struct world_key *key = &self->keys[lane->doing.key];
+static void read_start(struct world_worker *worker) {
+    struct world_client *self = worker->client;
+    struct world_key *key = &self->keys[worker->doing.key];
     char path[16];
-    lane->arms = !key->armed && !key->arming;
-    if (lane->arms) key->arming = true;
-    lane->busy = true;
-    lane->doing.kind = HISTORY_READ;
-    lane->doing.began_ns = rt_sim_now(self->world->sim);
-    meta_client_get(self->client, &lane->op, key_path(lane->doing.key, path),
-                    lane->arms ? &key->watch : NULL, lane_done);
+    worker->arms = !key->armed && !key->arming;
+    if (worker->arms) key->arming = true;
+    worker->busy = true;
+    worker->doing.kind = HISTORY_READ;
+    worker->doing.began_ns = rt_sim_now(self->world->sim);
+    meta_client_get(self->client, &worker->op, key_path(worker->doing.key, path),
+                    worker->arms ? &key->watch : NULL, worker_done);
 }
 
 static void synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    struct world_lane *lane = rt_container_of(op, struct world_lane, op);
-    if (err || lane->client->stopping) {
-        lane_done(op, err, reply);
+    struct world_worker *worker = rt_container_of(op, struct world_worker, op);
+    if (err || worker->client->stopping) {
+        worker_done(op, err, reply);
         return;
     }
-    lane->doing.synced_ns = lane->doing.began_ns;
-    read_start(lane);
+    worker->doing.synced_ns = worker->doing.began_ns;
+    read_start(worker);
 }
 
-static void write_start(struct world_lane *lane, struct rt_bytes path) {
-    struct world_client *self = lane->client;
+static void write_start(struct world_worker *worker, struct rt_bytes path) {
+    struct world_client *self = worker->client;
     char text[24];
-    lane->doing.value = ++self->next_value * WORLD_CLIENTS_MAX + self->index;
-    struct rt_bytes value = value_text(lane->doing.value, text);
-    switch ((int)lane->doing.kind) {
-    case HISTORY_SET: meta_client_set(self->client, &lane->op, path, value, -1, lane_done); break;
-    case HISTORY_CREATE:
-        meta_client_create(self->client, &lane->op, path, value, PROTO_ZK_MODE_PERSISTENT, NULL,
-                           lane_done);
+    worker->doing.value = ++self->next_value * WORLD_CLIENTS_MAX + self->index;
+    struct rt_bytes value = value_text(worker->doing.value, text);
+    switch ((int)worker->doing.kind) {
+    case HISTORY_SET:
+        meta_client_set(self->client, &worker->op, path, value, -1, worker_done);
         break;
-    case HISTORY_DELETE: meta_client_delete(self->client, &lane->op, path, -1, lane_done); break;
+    case HISTORY_CREATE:
+        meta_client_create(self->client, &worker->op, path, value, PROTO_ZK_MODE_PERSISTENT, NULL,
+                           worker_done);
+        break;
+    case HISTORY_DELETE:
+        meta_client_delete(self->client, &worker->op, path, -1, worker_done);
+        break;
     default:
-        meta_client_create(self->client, &lane->op, RT_BYTES_LITERAL("/e/s-"), value,
-                           PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, lane_done);
+        meta_client_create(self->client, &worker->op, RT_BYTES_LITERAL("/e/s-"), value,
+                           PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, worker_done);
         break;
     }
 }
@@ -147,26 +151,26 @@ static enum history_kind kind_draw(struct rt_random *random) {
     return HISTORY_READ;
 }
 
-static void lane_next(struct rt_timer *timer) {
-    struct world_lane *lane = rt_container_of(timer, struct world_lane, pace);
-    struct world_client *self = lane->client;
+static void worker_next(struct rt_timer *timer) {
+    struct world_worker *worker = rt_container_of(timer, struct world_worker, pace);
+    struct world_client *self = worker->client;
     struct rt_random *random = &self->world->random;
     char path[16];
-    if (self->stopping || !self->client || lane->busy) return;
-    lane->doing = (struct history_op){.client = self->index,
-                                      .kind = kind_draw(random),
-                                      .key = (unsigned)rt_random_below(random, WORLD_KEYS),
-                                      .began_ns = rt_sim_now(self->world->sim)};
-    struct rt_bytes key = key_path(lane->doing.key, path);
-    if (lane->doing.kind == HISTORY_READ) {
-        read_start(lane);
+    if (self->stopping || !self->client || worker->busy) return;
+    worker->doing = (struct history_op){.client = self->index,
+                                        .kind = kind_draw(random),
+                                        .key = (unsigned)rt_random_below(random, WORLD_KEYS),
+                                        .began_ns = rt_sim_now(self->world->sim)};
+    struct rt_bytes key = key_path(worker->doing.key, path);
+    if (worker->doing.kind == HISTORY_READ) {
+        read_start(worker);
         return;
     }
-    lane->busy = true;
-    if (lane->doing.kind == HISTORY_SYNC)
-        meta_client_sync(self->client, &lane->op, key, synced);
+    worker->busy = true;
+    if (worker->doing.kind == HISTORY_SYNC)
+        meta_client_sync(self->client, &worker->op, key, synced);
     else
-        write_start(lane, key);
+        write_start(worker, key);
 }
 
 // SESSIONS
@@ -220,16 +224,17 @@ static void client_open(struct world_client *self) {
         rt_sim_fail(self->world->sim, "client: %s", why.text);
         return;
     }
-    for (unsigned i = 0; i < WORLD_LANES; i++) rt_timer_after(&self->lanes[i].pace, RT_NS_PER_MS);
+    for (unsigned i = 0; i < WORLD_WORKERS; i++)
+        rt_timer_after(&self->workers[i].pace, RT_NS_PER_MS);
 }
 
 static void client_boot(struct rt_sim_program *program, struct rt_machine *machine) {
     struct world_client *self = rt_container_of(program, struct world_client, program);
     self->machine = machine;
     self->loop = rt_machine_loop(machine, 0);
-    for (unsigned i = 0; i < WORLD_LANES; i++) {
-        self->lanes[i].client = self;
-        rt_timer_init(&self->lanes[i].pace, self->loop, lane_next, "test.lane");
+    for (unsigned i = 0; i < WORLD_WORKERS; i++) {
+        self->workers[i].client = self;
+        rt_timer_init(&self->workers[i].pace, self->loop, worker_next, "test.lane");
     }
     for (unsigned i = 0; i < WORLD_KEYS; i++) {
         self->keys[i].client = self;

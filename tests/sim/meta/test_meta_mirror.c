@@ -10,7 +10,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/meta/world.h"
 
-enum { KEYS = 6, STEPS = 60, SERVERS = 3, TEXT_SIZE = 32, PATIENCE_STEPS = 6000 };
+enum { KEYS = 6, STEPS = 60, SERVERS = 3, TEXT_SIZE = 32, TIMEOUT_STEPS = 6000 };
 
 static const char *const paths[KEYS] = {"/top/shared/a/x", "/top/shared/a/y", "/top/shared/b/x",
                                         "/top/shared/b/y", "/top/shared/c",   "/top/shared/d/e/f"};
@@ -201,7 +201,7 @@ static unsigned operation_run(struct party *self, enum meta_record_verb verb, co
     self->is_done = false;
     rt_task_init(&self->task, operation_start, "test.operation");
     rt_post(self->loop, &self->task);
-    for (; !self->is_done && steps < PATIENCE_STEPS; steps++) time_pass(10);
+    for (; !self->is_done && steps < TIMEOUT_STEPS; steps++) time_pass(10);
     REQUIRE(self->is_done);
     return steps * 10;
 }

@@ -13,11 +13,11 @@ enum {
     FOUNDERS = 3,
     NODES = 5,
     PERIOD_MS = 100,
-    PATIENCE_MS = 4000,
+    TIMEOUT_MS = 4000,
     REQUESTS_MAX = 4096
 };
 
-static const struct wish {
+static const struct goal {
     enum meta_member_kind kind;
     unsigned id;  // 0: the leader
 } plan[] = {{META_MEMBER_ADD, 4},    {META_MEMBER_ADD, 5}, {META_MEMBER_REMOVE, 0},
@@ -39,9 +39,9 @@ struct operator{
     struct rt_random random;
     struct request *current, *requests[REQUESTS_MAX];
     unsigned request_count, at;  // `at`: position in the plan
-    unsigned id;                 // the server that the current wish is about; 0: not chosen yet
+    unsigned id;                 // the server that the current change is about; 0: not chosen yet
     uint64_t asked_ns, kills;
-    bool is_done;  // the current wish
+    bool is_done;  // the current change
     struct world_node *down;
     bool is_member[NODES];
     struct rt_sim_condition done;
@@ -97,17 +97,17 @@ static void kill_one(void) {
 
 // THE OPERATOR'S PROGRAM
 
-static void wish_begin(const struct wish *wish) {
-    bool adds = wish->kind == META_MEMBER_ADD;
-    op.id = wish->id ? wish->id : adds ? outsider_find() : leader_find();
+static void member_request_begin(const struct goal *goal) {
+    bool adds = goal->kind == META_MEMBER_ADD;
+    op.id = goal->id ? goal->id : adds ? outsider_find() : leader_find();
     if (!op.id || !adds) return;
     struct world_node *node = node_of(op.id);
     node->wipes = rt_random_chance(&op.random, 500000);
     if (!rt_sim_is_running(node->sim_node)) rt_sim_start(node->sim_node);
 }
 
-static void wish_end(const struct wish *wish) {
-    bool adds = wish->kind == META_MEMBER_ADD;
+static void request_end(const struct goal *goal) {
+    bool adds = goal->kind == META_MEMBER_ADD;
     op.is_member[op.id - 1] = adds;
     if (!adds && op.down != node_of(op.id)) rt_sim_crash(node_of(op.id)->sim_node, RT_SIM_KILL);
     op.at++;
@@ -128,15 +128,15 @@ static void ask(struct rt_task *task) {
     meta_replica_member_request(request->replica, &request->request);
 }
 
-static void request_begin(const struct wish *wish, struct world_node *node) {
+static void request_begin(const struct goal *goal, struct world_node *node) {
     struct request *request = calloc(1, sizeof(*request));
     cr_assert_lt(op.request_count, REQUESTS_MAX);
     op.requests[op.request_count++] = op.current = request;
     request->is_current = true;
     request->replica = meta_node_replica(node->node);
-    request->request.wish = (struct meta_member_wish){.kind = wish->kind, .id = op.id};
-    if (wish->kind == META_MEMBER_ADD)
-        snprintf(request->request.wish.address, RAFT_ADDRESS_SIZE,
+    request->request.goal = (struct meta_member_change){.kind = goal->kind, .id = op.id};
+    if (goal->kind == META_MEMBER_ADD)
+        snprintf(request->request.goal.address, RAFT_ADDRESS_SIZE,
                  "m%u:2888:3888:participant;m%u:2181", op.id, op.id);
     request->request.done = answered;
     rt_task_init(&request->start, ask, "test.ask");
@@ -146,14 +146,14 @@ static void request_begin(const struct wish *wish, struct world_node *node) {
 
 static void period(struct rt_sim_event *event, struct rt_sim *sim) {
     rt_sim_schedule(sim, event, PERIOD_MS * RT_NS_PER_MS);
-    bool is_late = rt_sim_now(sim) - op.asked_ns > PATIENCE_MS * RT_NS_PER_MS;
+    bool is_late = rt_sim_now(sim) - op.asked_ns > TIMEOUT_MS * RT_NS_PER_MS;
     if (op.current && !is_late) return;
     if (op.current) op.current->is_current = false;
     op.current = NULL;
-    if (op.is_done) wish_end(&plan[op.at]);
+    if (op.is_done) request_end(&plan[op.at]);
     if (op.at == PLAN_COUNT) return;
     if (rt_random_chance(&op.random, 300000)) kill_one();
-    if (!op.id) wish_begin(&plan[op.at]);
+    if (!op.id) member_request_begin(&plan[op.at]);
     struct world_node *node = node_of((unsigned)rt_random_between(&op.random, 1, NODES));
     if (op.id && op.is_member[node->id - 1] && serves(node)) request_begin(&plan[op.at], node);
 }

@@ -21,7 +21,7 @@
     "\"serverKey\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\"}}"
 
 enum { PARTIES = 2, LOOPS = 3, KEYS = 12, KINDS = 2, STEPS = 50, TEXT_SIZE = 1024 };
-enum { ALL_KEYS = (1 << KEYS) - 1, PATIENCE_STEPS = 12000 };
+enum { ALL_KEYS = (1 << KEYS) - 1, TIMEOUT_STEPS = 12000 };
 
 // What one loop has of the keys "k0", "k1", ... of the users and of the rules of SPACE.
 struct view {
@@ -199,7 +199,7 @@ static void party_post(struct party *self, void (*run)(struct rt_task *task)) {
 }
 
 static rt_err party_wait(struct party *self) {
-    for (unsigned i = 0; self->is_busy && i < PATIENCE_STEPS; i++) time_pass(10);
+    for (unsigned i = 0; self->is_busy && i < TIMEOUT_STEPS; i++) time_pass(10);
     REQUIRE(!self->is_busy);
     return self->err;
 }

@@ -8,7 +8,7 @@
 #include "runtime/sim/sim.h"
 #include "tests/sim/meta/history.h"
 
-enum { WORLD_NODES_MAX = 5, WORLD_CLIENTS_MAX = 6, WORLD_KEYS = 6, WORLD_LANES = 3 };
+enum { WORLD_NODES_MAX = 5, WORLD_CLIENTS_MAX = 6, WORLD_KEYS = 6, WORLD_WORKERS = 3 };
 
 struct world;
 
@@ -36,7 +36,7 @@ struct world_node {
     bool restores;  // the next start finds that copy
 };
 
-struct world_lane {
+struct world_worker {
     struct meta_client_op op;
     struct rt_timer pace;
     struct world_client *client;
@@ -60,7 +60,7 @@ struct world_client {
     struct rt_loop *loop;
     struct meta_client *client;
     struct meta_client_owner owner;
-    struct world_lane lanes[WORLD_LANES];
+    struct world_worker workers[WORLD_WORKERS];
     struct world_key keys[WORLD_KEYS];
     struct rt_task closed;
     struct rt_timer reopen;
@@ -82,7 +82,7 @@ struct world_options {
     unsigned founders;         // the other servers wait to be added; 0: all are founders
     bool starts_alone;         // m1 begins as a cluster of one, see world_grow()
     bool restarts_always;      // also restarts a server that could not be opened
-    uint64_t pace_us;          // longest pause between the operations of a lane; 0: 40000
+    uint64_t pace_us;          // longest pause between the operations of a worker; 0: 40000
     size_t log_segment_bytes;  // 0: 1 MiB
     uint64_t log_entries_kept;
     const char *super_digest;  // NULL: none

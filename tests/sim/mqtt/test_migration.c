@@ -1,5 +1,5 @@
-// A shard whose log has the standing that release 0.4 stored for a standby namespace, and
-// deliveries with doubtful packet ids, which that standing and a recovery leave.
+// A shard whose log has the standby state that release 0.4 stored for a standby namespace, and
+// deliveries with doubtful packet ids, which that standby state and a recovery leave.
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "broker/names/internal_clients.h"
 #include "tests/sim/mqtt/scene.h"
@@ -23,14 +23,14 @@
 enum { RECEIVED_ID = 42, WILL_DELAY_S = 100 };
 
 static struct mqtt_engine *engine;
-static bool had_standing;  // at the shard's latest start
+static bool had_standby_state;  // at the shard's latest start
 static struct device *pump, *watcher;
 
 void real_start(struct mqtt_engine *started) __asm__("__real_mqtt_migration_start");
 void noting_start(struct mqtt_engine *started) __asm__("__wrap_mqtt_migration_start");
 void noting_start(struct mqtt_engine *started) {
     engine = started;
-    had_standing = !rt_list_is_empty(&started->standings);
+    had_standby_state = !rt_list_is_empty(&started->access_caches);
     real_start(started);
 }
 
@@ -40,10 +40,10 @@ static struct mqtt_session *pump_session(void) {
     return mqtt_sessions_find(&engine->sessions, space, RT_BYTES_LITERAL("pump"));
 }
 
-static void standing_add(void *standing) {
+static void standby_state_add(void *access_cache) {
     mqtt_record_add_id(&engine->sessions, pump_session(), RECEIVED_ID);
-    rt_write_bytes(mqtt_record_begin(engine->shard, MQTT_PART_SESSIONS, MQTT_STANDING_RECORD),
-                   *(const struct rt_bytes *)standing);
+    rt_write_bytes(mqtt_record_begin(engine->shard, MQTT_PART_SESSIONS, MQTT_STANDBY_STATE_RECORD),
+                   *(const struct rt_bytes *)access_cache);
     mqtt_record_end(engine->shard);
 }
 
@@ -54,7 +54,7 @@ static void brokers_restart(void) {
 }
 
 // The pump is offline, with a waiting message, a received id, and a will that is not due.
-static void upgrade_from(struct rt_bytes standing) {
+static void upgrade_from(struct rt_bytes access_cache) {
     static const char *const flags[] = {"--geminga.mqttShards=1", NULL};
     scene_open(1, flags);
     pump = scene_device("pump", 0);
@@ -68,10 +68,10 @@ static void upgrade_from(struct rt_bytes standing) {
     cr_assert_eq(scene_publish(watcher, "cmd", "waiting", 2), 0);
     cr_assert_eq(cluster_admin(0, "PUT", JOURNAL, NULL), 204);
     cluster_pass_ms(500);
-    cluster_run(engine->shard->loop, standing_add, &standing);
+    cluster_run(engine->shard->loop, standby_state_add, &access_cache);
     cluster_pass_ms(500);
     brokers_restart();
-    cr_assert(had_standing);
+    cr_assert(had_standby_state);
     cr_assert_not(mqtt_session_has_received(pump_session(), RECEIVED_ID));
 }
 
@@ -90,7 +90,7 @@ Test(mqtt_migration, a_copy_keeps_its_messages_and_loses_its_will_and_the_standi
     const int status = cluster_admin(0, "DELETE", JOURNAL, NULL);
     cr_assert_eq(status == 307 ? cluster_admin(1, "DELETE", JOURNAL, NULL) : status, 404);
     brokers_restart();
-    cr_assert_not(had_standing);
+    cr_assert_not(had_standby_state);
     pump_returns();
     scene_close();
 }
@@ -100,7 +100,7 @@ Test(mqtt_migration, a_kill_does_not_take_the_will_of_a_later_connection) {
     pump_returns();
     scene_leave(pump, DEVICE_CLOSES);
     brokers_restart();
-    cr_assert(had_standing);
+    cr_assert(had_standby_state);
     scene_expect(watcher, "will");
     scene_close();
 }

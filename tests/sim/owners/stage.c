@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { HOPS_MAX = 20, STEP_MS = 5, PATIENCE_MS = 120000 };
+enum { HOPS_MAX = 20, STEP_MS = 5, TIMEOUT_MS = 120000 };
 
 struct world world;
 struct process brokers[STAGE_BROKERS];
@@ -127,7 +127,7 @@ void act_do(unsigned broker, void (*run_there)(struct process *broker)) {
     act.is_done = false;
     rt_task_init(&self->act, act_run, "test.act");
     rt_post(self->loop, &self->act);
-    for (unsigned i = 0; !act.is_done && i < PATIENCE_MS / STEP_MS; i++) run(STEP_MS);
+    for (unsigned i = 0; !act.is_done && i < TIMEOUT_MS / STEP_MS; i++) run(STEP_MS);
     cr_assert(act.is_done, "no answer from b%u", broker + 1);
 }
 

@@ -110,7 +110,8 @@ static struct world_broker *broker_of(const struct rt_http_request *request) {
 }
 
 static void get_brokers(struct rt_http_request *request) {
-    if (!broker_of(request)->world->allows_census) return rt_http_reply_reason(request, 401, "no");
+    if (!broker_of(request)->world->allows_discovery)
+        return rt_http_reply_reason(request, 401, "no");
     rt_http_reply(request, 200, NULL, RT_BYTES_LITERAL("[\"broker0:8080\", \"broker1:8080\"]"));
 }
 

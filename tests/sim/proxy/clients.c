@@ -4,7 +4,7 @@
 
 #include "tests/sim/proxy/world.h"
 
-enum { PAYLOAD_MAX = 60000, UPLOAD_MAX = 700000, PATIENCE_S = 20 };
+enum { PAYLOAD_MAX = 60000, UPLOAD_MAX = 700000, TIMEOUT_S = 20 };
 static const char topic[] = "persistent://public/default/t";
 
 static void content_fill(uint64_t seed, size_t size, struct rt_buf *out) {
@@ -92,7 +92,7 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct rt_bytes bytes = rt_frame_bytes(frame, 0, frame->size);
     struct proto_pulsar_command command;
     struct rt_arena arena = {0};
-    rt_timer_after(&stream->timer, PATIENCE_S * RT_NS_PER_S);
+    rt_timer_after(&stream->timer, TIMEOUT_S * RT_NS_PER_S);
     if (proxy_frame_decode(bytes, &arena, &command))
         rt_sim_fail(stream->world->sim, "stream %u got a damaged frame", stream->index);
     else
@@ -120,7 +120,7 @@ static void stream_dial(struct rt_timer *timer) {
     stream->owner[0] = '\0';
     stream->sent = stream->echoed = 0;
     stream->is_dialed = true;
-    rt_timer_after(timer, PATIENCE_S * RT_NS_PER_S);
+    rt_timer_after(timer, TIMEOUT_S * RT_NS_PER_S);
     bool is_first = rt_random_chance(rt_loop_random(timer->loop), 500000);
     rt_conn_dial(&stream->conn, timer->loop, is_first ? "tcp://proxy0:6650" : "tcp://proxy1:6650",
                  &events, &options);
@@ -168,7 +168,7 @@ static void upload(struct rt_timer *timer) {
                                                        "http://proxy0:8080,proxy1:8080/admin/echo",
                                                    .body = rt_buf_bytes(&uploader->body),
                                                    .first_host = rt_random_u64(random),
-                                                   .timeout_ms = PATIENCE_S * 1000};
+                                                   .timeout_ms = TIMEOUT_S * 1000};
     uploader->http.done = on_uploaded;
     rt_http_client_start(&uploader->http, timer->loop, &request);
 }

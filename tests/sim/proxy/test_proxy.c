@@ -47,7 +47,7 @@ static void world_open(uint64_t seed) {
     static struct rt_sim_check memory;
     seed_now = seed;
     world = (struct world){.sim = rt_sim_new(&(struct rt_sim_options){.seed = seed}),
-                           .allows_census = seed % 2,
+                           .allows_discovery = seed % 2,
                            .brokers_read = true,
                            .clients_read = true,
                            .owner = 1,

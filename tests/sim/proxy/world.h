@@ -37,7 +37,7 @@ struct world_proxy {
 
 struct world {
     struct rt_sim *sim;
-    bool allows_census;
+    bool allows_discovery;
     bool brokers_read;  // False: brokers take nothing from tunnels.
     bool clients_read;
     unsigned owner;   // The broker that owns the topic.

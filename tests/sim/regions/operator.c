@@ -1,7 +1,7 @@
 // Writes records into the metadata service of a cluster, as the admin API does.
 #include "tests/sim/regions/regions.h"
 
-enum { PATIENCE_S = 600 };
+enum { TIMEOUT_S = 600 };
 
 static struct rt_sim *sim_of(struct region_operator *self) {
     return rt_container_of(self, struct region, operator)->regions->sim;
@@ -35,7 +35,7 @@ bool region_record_write(struct region *region, const char *path, const char *te
     rt_sim_run_for(region->regions->sim, RT_NS_PER_MS);
     rt_task_init(&self->task, record_write, "test.record");
     rt_post(self->loop, &self->task);
-    return rt_sim_run_until(region->regions->sim, &self->written, PATIENCE_S * RT_NS_PER_S) &&
+    return rt_sim_run_until(region->regions->sim, &self->written, TIMEOUT_S * RT_NS_PER_S) &&
            !rt_sim_failed(region->regions->sim);
 }
 

@@ -26,7 +26,7 @@ void caller_run(void (*run)(struct rt_task *task)) {
     caller.is_done = false;
     rt_task_init(&caller.task, run, "test.call");
     rt_post(caller.loop, &caller.task);
-    cr_assert(rt_sim_run_until(regions.sim, &done, PATIENCE_S * RT_NS_PER_S));
+    cr_assert(rt_sim_run_until(regions.sim, &done, TIMEOUT_S * RT_NS_PER_S));
 }
 
 static void on_answer(struct rt_http_client *client, rt_err err) {

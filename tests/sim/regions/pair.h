@@ -5,7 +5,7 @@
 #include "runtime/http/http_client.h"
 #include "tests/sim/regions/founding.h"
 
-enum { EAST, WEST, ADMIN_PORT = 8080, AMQP_PORT = 15672, PATIENCE_S = 120 };
+enum { EAST, WEST, ADMIN_PORT = 8080, AMQP_PORT = 15672, TIMEOUT_S = 120 };
 
 #define SPACE "/admin/v2/namespaces/public/default"
 

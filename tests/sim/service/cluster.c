@@ -7,7 +7,7 @@
 #include "broker/node/listener_table.h"
 #include "broker/node/node_internal.h"
 
-enum { FLAGS_MAX = 32, PATIENCE_S = 120 };
+enum { FLAGS_MAX = 32, TIMEOUT_S = 120 };
 
 struct cluster cluster;
 
@@ -25,7 +25,7 @@ static bool is_flag_set(struct rt_sim_condition *condition) {
 void cluster_await(const bool *is_done) {
     struct flag_condition flag = {{is_flag_set}, is_done};
     struct rt_sim *sim = cluster.world.sim;
-    cr_assert(rt_sim_run_until(sim, &flag.condition, PATIENCE_S * RT_NS_PER_S), "seed %u: %s",
+    cr_assert(rt_sim_run_until(sim, &flag.condition, TIMEOUT_S * RT_NS_PER_S), "seed %u: %s",
               (unsigned)cluster.world.options.seed,
               rt_sim_failed(sim) ? rt_sim_failure(sim) : "a step does not end");
 }

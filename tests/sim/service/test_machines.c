@@ -417,7 +417,7 @@ static void on_deleted(struct ledger_op *op, rt_err err) {
 static void compacted_ledger_delete(void *argument) {
     struct deletion *self = argument;
     ledger_delete(self->topic->topics->storage->context.ledgers, &self->op,
-                  broker_compaction_figures(self->topic).ledger, on_deleted);
+                  broker_compaction_stats(self->topic).ledger, on_deleted);
 }
 
 Test(sim_machines, does_not_take_a_missing_compacted_ledger_for_an_empty_state) {
@@ -433,7 +433,7 @@ Test(sim_machines, does_not_take_a_missing_compacted_ledger_for_an_empty_state) 
     // The next compaction makes a ledger from the rest of the log.
     cr_assert_eq(partition_admin(&last, "PUT", "/compaction"), 204);
     cluster_pass_ms(5000);
-    cr_assert_geq(broker_compaction_figures(topic_of(&last)).ledger, 0);
+    cr_assert_geq(broker_compaction_stats(topic_of(&last)).ledger, 0);
     expect_no_answer(&last, "first record");
     cluster_close();
 }

@@ -9,8 +9,8 @@
 #define PARTITION MQTT_SHARDS_TOPIC "-partition-0"
 #define PARTITION_PATH "/admin/v2/persistent/pulsar/system/__mqtt_sessions-partition-0"
 
-static struct mqtt_log_figures figures(void) {
-    return mqtt_shard_figures(&shard_model.log->shard);
+static struct mqtt_log_stats stats(void) {
+    return mqtt_shard_stats(&shard_model.log->shard);
 }
 
 static void restart_and_check(void) {
@@ -96,7 +96,7 @@ Test(sim_shard_log, copies_less_than_it_is_given_and_stays_small) {
     shard_model_open(1);
     shard_model_run(2000);
     cluster_pass_ms(30000);
-    const struct mqtt_log_figures rest = figures();
+    const struct mqtt_log_stats rest = stats();
     struct managed_cursor_stats cursor;
     managed_cursor_stats(cluster_topic(shard_model.broker, PARTITION)->subscriptions->cursor,
                          &cursor);
@@ -106,9 +106,9 @@ Test(sim_shard_log, copies_less_than_it_is_given_and_stays_small) {
                   2 * (rest.payload_bytes + 2 * rest.image_bytes + MODEL_PASS_BYTES));
     cr_assert_leq(shard_model.log->shard.shards->cache->bytes, MODEL_CACHE_BYTES);
     cluster_pass_ms(70000);
-    uint64_t passes = figures().passes;
+    uint64_t passes = stats().passes;
     cluster_pass_ms(130000);
-    cr_assert_eq(figures().passes, passes, "an idle shard writes nothing");
+    cr_assert_eq(stats().passes, passes, "an idle shard writes nothing");
     restart_and_check();
     cluster_close();
 }
@@ -117,16 +117,16 @@ Test(sim_shard_log, a_backlog_is_neither_copied_nor_replayed_and_its_space_comes
     shard_model_open(2);
     shard_model_run(MODEL_FILLING_ROUNDS);
     cluster_pass_ms(30000);
-    cr_assert_eq(figures().copied_bytes, 0);
+    cr_assert_eq(stats().copied_bytes, 0);
     restart_and_check();
-    uint64_t backlog = figures().payload_bytes;
-    cr_assert_lt(figures().replayed_bytes, backlog / 8);
+    uint64_t backlog = stats().payload_bytes;
+    cr_assert_lt(stats().replayed_bytes, backlog / 8);
     shard_model.emptying_round = MODEL_FILLING_ROUNDS + 1;
     shard_model_run(1);
     cluster_pass_ms(30000);
-    cr_assert_lt(figures().log_bytes, backlog / 20);
+    cr_assert_lt(stats().log_bytes, backlog / 20);
     restart_and_check();
-    cr_assert_eq(figures().payloads, 0);
+    cr_assert_eq(stats().payloads, 0);
     cluster_pass_ms(70000);
     cr_assert_eq(broker_own_log_extent(shard_model.log->machine, 0).ledgers, 1);
     cluster_close();
@@ -161,8 +161,7 @@ Test(sim_shard_log, no_tool_of_pulsar_removes_entries) {
     cr_assert_eq(partition_admin("DELETE", "/subscription/__compaction"), 204);
     cr_assert_eq(partition_admin("POST", "/trim"), 204);
     cluster_pass_ms(300000);
-    cr_assert(
-        !broker_compaction_figures(cluster_topic(shard_model.broker, PARTITION)).ledger_bytes);
+    cr_assert(!broker_compaction_stats(cluster_topic(shard_model.broker, PARTITION)).ledger_bytes);
     restart_and_check();
     cluster_close();
 }

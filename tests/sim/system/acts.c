@@ -178,7 +178,7 @@ static void halves_kill(const struct step *step) {
     halves_stop(step->region, step->topic);
 }
 
-static void companion_unload(const struct step *step) {
+static void staging_unload(const struct step *step) {
     clients_disturb(step->region);
     halves_unload(step->region, step->topic);
 }
@@ -520,7 +520,7 @@ const struct act act_rows[] = {
     {"prepare half messages", prepare, WITH(HALVES), .weight = 8, .is_usual = true},
     {"answer checks", checks_answer, WITH(HALVES), .weight = 3},
     {"kill the applications with half messages", halves_kill, WITH(HALVES), .weight = 2},
-    {"unload the half messages", companion_unload, WITH(HALVES), .weight = 2},
+    {"unload the half messages", staging_unload, WITH(HALVES), .weight = 2},
     {"trace a message", trace_inspect, WITH(TRACE), .weight = 4, .is_usual = true},
     {"send dead letters back", dead_letters_send_back, WITH(RETRIES), .weight = 4},
     {"send expired messages back", dead_letters_send_back, WITH(EXPIRED_LETTERS), .weight = 2},

@@ -50,7 +50,7 @@ static void regions_leave_alone(void) {
         if (oracle_calm_ns(r) > calm_ns) calm_ns = oracle_calm_ns(r);
     }
     bool has_transactions = uses(TRANSACTIONS) || uses(KAFKA_TRANSACTIONS);
-    time_pass(patience_ns(ALONE_S, calm_ns > now_ns() ? 10 : has_transactions ? 6 : 2));
+    time_pass(wait_timeout_ns(ALONE_S, calm_ns > now_ns() ? 10 : has_transactions ? 6 : 2));
     regions_separate(true);
 }
 

@@ -325,7 +325,7 @@ void halves_settle(void) {
         while (is_unsettled(m)) {
             halves_answer_checks(m->region, m->topic);
             time_pass(MILLISECONDS(20) + (now_ns() - began_ns) / 3);
-            if (is_unsettled(m) && now_ns() - began_ns > patience_ns(SETTLE_S, 8))
+            if (is_unsettled(m) && now_ns() - began_ns > wait_timeout_ns(SETTLE_S, 8))
                 rule_overdue("open half messages are checked", "%s has no verdict; %s",
                              message_text(m), applications[m->region][m->topic][true].trouble);
         }

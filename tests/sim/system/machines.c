@@ -225,7 +225,7 @@ static void keys_read(unsigned region) {
         struct call *self = call_new(region, key);
         self->insists = true;
         request_send(&self->request, region, key, 0);
-        if (!flag_await(&self->is_confirmed, patience_ns(ANSWER_S, 8)))
+        if (!flag_await(&self->is_confirmed, wait_timeout_ns(ANSWER_S, 8)))
             rule_overdue("machines answer", "key %c in %s: %s", self->key_text,
                          region_names[region], self->refusal);
     }

@@ -8,7 +8,7 @@
 #include "tests/sim/system/standby/pair.h"
 
 enum {
-    RECEIPT_PATIENCE_S = 15,
+    RECEIPT_TIMEOUT_S = 15,
     ACK_TRAVEL_MS = 200,  // until a broker has an acknowledgement
     PUSH_SETTLES_S = 5,
     PARTITIONS_NOTICED_S = 61,
@@ -176,7 +176,7 @@ bool oracle_is_excused_since(unsigned region, uint64_t time_ns) {
 }
 
 static void receipt_check_time(const struct message *message) {
-    uint64_t limit_ns = SECONDS(RECEIPT_PATIENCE_S);
+    uint64_t limit_ns = SECONDS(RECEIPT_TIMEOUT_S);
     if (message->txn || now_ns() - message->queued_ns < limit_ns) return;
     if (oracle_is_excused_since(message->region, now_ns() - limit_ns)) return;
     rule_broken("producers wait only for their region", "%s has no receipt at %llu ms",

@@ -104,7 +104,7 @@ void trace_check_end(unsigned region) {
     for (unsigned topic = 0; topic < TOPICS; topic++) {
         const struct message *sample = sample_choose(region, topic, (unsigned)run.plan->seed % 997);
         for (uint64_t began_ns = now_ns(); sample && !key_trace(sample); time_pass(SECONDS(1))) {
-            if (now_ns() - began_ns > patience_ns(COMPLETION_S, 8))
+            if (now_ns() - began_ns > wait_timeout_ns(COMPLETION_S, 8))
                 rule_overdue("traces end", "%s: %.500s", message_text(sample), rest_text());
         }
     }

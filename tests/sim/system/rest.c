@@ -9,8 +9,8 @@
 #include "tests/sim/system/roles.h"
 #include "tests/sim/system/standby/pair.h"
 
-enum { ANSWER_SIZE = 256 << 10, PATH_SIZE = 400, HOPS_MAX = 5, PATIENCE_S = 70 };
-enum { PAIR_PATIENCE_S = 32 };  // beyond the longest pause; a host without power never answers
+enum { ANSWER_SIZE = 256 << 10, PATH_SIZE = 400, HOPS_MAX = 5, TIMEOUT_S = 70 };
+enum { PAIR_TIMEOUT_S = 32 };  // beyond the longest pause; a host without power never answers
 enum { ADMIN_PORT = 8080, REGISTRY_PORT = 8081 };
 
 static struct {
@@ -78,7 +78,7 @@ static int exchange(const char *host, const char *method, const char *path, cons
     http.is_done = false;
     rt_task_init(&http.dial, dial_run, "test.dial");
     rt_post(http.loop, &http.dial);
-    if (!flag_await(&http.is_done, SECONDS(has_trait(STANDBY) ? PAIR_PATIENCE_S : PATIENCE_S))) {
+    if (!flag_await(&http.is_done, SECONDS(has_trait(STANDBY) ? PAIR_TIMEOUT_S : TIMEOUT_S))) {
         rt_sim_crash(http.node, RT_SIM_KILL);
         http.is_up = false;
         http.size = 0;

@@ -103,7 +103,7 @@ void time_pass_until(uint64_t time_ns) {
     if (time_ns > now_ns()) time_pass(time_ns - now_ns());
 }
 
-uint64_t patience_ns(unsigned seconds, unsigned hasty_seconds) {
+uint64_t wait_timeout_ns(unsigned seconds, unsigned hasty_seconds) {
     return SECONDS(run.is_patient ? seconds : hasty_seconds);
 }
 
@@ -123,7 +123,7 @@ bool recovery_is_overdue(enum recovery kind, uint64_t began_ns) {
     bool may_be_futile = uses(REPLICATION) && kind != OF_DELETIONS;
     unsigned bound_s = recoveries[kind].bound_s;
     if (kind >= OF_DELIVERIES) bound_s += pair_deadline_shift_ms() / 1000;
-    return now_ns() - began_ns > patience_ns(bound_s, may_be_futile ? HASTY_S : bound_s);
+    return now_ns() - began_ns > wait_timeout_ns(bound_s, may_be_futile ? HASTY_S : bound_s);
 }
 
 void lack_await(void (*find)(struct lack *lack)) {

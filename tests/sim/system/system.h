@@ -57,7 +57,7 @@ extern const char shadow_name[];  // of the shadow of the first topic, in the fi
 
 _Noreturn void run_plan(const struct run *options);
 _Noreturn void rule_broken(const char *rule, const char *format, ...) RT_PRINTF(2, 3);
-// For a rule that only needs more time, when patience_ns is over. Only these get a patient run.
+// For a rule that only needs more time, when wait_timeout_ns is over. Only these get a patient run.
 #define rule_overdue(...) (run.verdict->is_hasty = !run.is_patient, rule_broken(__VA_ARGS__))
 bool uses(enum feature feature);
 bool has_trait(enum trait trait);
@@ -69,7 +69,7 @@ uint64_t now_ns(void);
 void time_pass(uint64_t duration_ns);
 void time_pass_until(uint64_t time_ns);
 // The time to wait for something that may take `seconds`.
-uint64_t patience_ns(unsigned seconds, unsigned hasty_seconds);
+uint64_t wait_timeout_ns(unsigned seconds, unsigned hasty_seconds);
 // Notes that the recovery is not complete, although it began at `began_ns`. Returns whether that is
 // beyond its bound, or in a hasty run beyond a few seconds.
 bool recovery_is_overdue(enum recovery kind, uint64_t began_ns);

@@ -6,7 +6,7 @@
 
 #include "tests/sim/transactions/world.h"
 
-enum { TICK_MS = 20, PATIENCE_MS = 3000, REDIAL_MS = 200, PERMITS = 10 };
+enum { TICK_MS = 20, TIMEOUT_MS = 3000, REDIAL_MS = 200, PERMITS = 10 };
 enum { OUT = 1, IN = 2 };  // ids of producers; the consumer has id 1
 
 static const struct rt_stream_options streams = {.open_timeout_ms = 1000};
@@ -361,10 +361,10 @@ static void on_tick(struct rt_timer *timer) {
         self->heard_ns = now_ns;
         return rt_conn_dial(&self->conn, self->loop, "tcp://x:6650", &events, &streams);
     }
-    if (self->is_dialing && now_ns - self->heard_ns > PATIENCE_MS * RT_NS_PER_MS)
+    if (self->is_dialing && now_ns - self->heard_ns > TIMEOUT_MS * RT_NS_PER_MS)
         return rt_conn_close(&self->conn, RT_OK);
     if (self->is_connected) work(self);
-    if (self->is_connected && now_ns - self->heard_ns > PATIENCE_MS / 2 * RT_NS_PER_MS)
+    if (self->is_connected && now_ns - self->heard_ns > TIMEOUT_MS / 2 * RT_NS_PER_MS)
         say(self, &(struct proto_pulsar_command){.type = PROTO_PULSAR_PING}, RT_BYTES(NULL, 0));
 }
 

@@ -17,8 +17,8 @@ static struct {
     struct client *client;
     struct client_producer *in, *out;
     struct client_producer_owner in_owner, out_owner;
-    struct client_consumer *taker, *reader;
-    struct client_consumer_owner taker_owner, reader_owner;
+    struct client_consumer *recipient, *reader;
+    struct client_consumer_owner recipient_owner, reader_owner;
     struct client_send inputs[COPIES];
     struct copier {
         struct client_txn_beginning beginning;
@@ -89,7 +89,7 @@ static void copier_begun(struct client_txn_beginning *beginning, client_result r
     if (has_input) {
         const struct arrival *arrival = &lib.arrivals[lib.taken++];
         number_send(lib.out, &copier->send, arrival->input, txn);
-        client_txn_ack(txn, lib.taker, &arrival->id);
+        client_txn_ack(txn, lib.recipient, &arrival->id);
     }
     if (has_input && rt_random_below(rt_sim_random(world->base.sim), 5))
         client_txn_commit(txn, &copier->ending);
@@ -103,10 +103,10 @@ static unsigned input_of(const struct client_message *message) {
     return (unsigned)strtoul(text, NULL, 10) % COPIES;
 }
 
-static void taker_arrived(struct client_consumer_owner *owner) {
+static void recipient_arrived(struct client_consumer_owner *owner) {
     const struct client_message *message;
     (void)owner;
-    while ((message = client_consumer_take(lib.taker)) != NULL) {
+    while ((message = client_consumer_take(lib.recipient)) != NULL) {
         if (lib.arrived == ARRIVALS_MAX)
             return rt_sim_fail(world->base.sim, "inputs arrive without end");
         lib.arrivals[lib.arrived++] = (struct arrival){message->id, input_of(message)};
@@ -173,15 +173,15 @@ static void lib_boot(struct rt_sim_program *program, struct rt_machine *machine)
     if (client_open(lib.loop, &options, &lib.client, &why))
         return rt_sim_fail(world->base.sim, "%s", why.text);
     lib.in_owner.opened = lib.out_owner.opened = producer_opened;
-    lib.taker_owner.opened = lib.reader_owner.opened = consumer_opened;
-    lib.taker_owner.arrived = taker_arrived;
+    lib.recipient_owner.opened = lib.reader_owner.opened = consumer_opened;
+    lib.recipient_owner.arrived = recipient_arrived;
     lib.reader_owner.arrived = reader_arrived;
     producing.topic = in[0];
     lib.in = client_producer_open(lib.client, &producing, &lib.in_owner);
     producing.topic = out[0];
     lib.out = client_producer_open(lib.client, &producing, &lib.out_owner);
     consuming.topics = in;
-    lib.taker = client_consumer_open(lib.client, &consuming, &lib.taker_owner);
+    lib.recipient = client_consumer_open(lib.client, &consuming, &lib.recipient_owner);
     consuming.topics = out;
     lib.reader = client_consumer_open(lib.client, &consuming, &lib.reader_owner);
 }

@@ -320,7 +320,7 @@ Test(sim_txn_segments, the_snapshot_of_a_deleted_topic_says_nothing_about_a_new_
 static uint64_t compacted_entries(void) {
     static const char name[] = "persistent://public/default/__transaction_buffer_snapshot";
     compact();
-    return broker_compaction_figures(cluster_topic(cluster_owner(name), name)).ledger_entries;
+    return broker_compaction_stats(cluster_topic(cluster_owner(name), name)).ledger_entries;
 }
 
 Test(sim_txn_segments, a_compaction_drops_only_the_snapshots_of_deleted_topics) {

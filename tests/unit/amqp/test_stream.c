@@ -4,14 +4,14 @@
 
 #define REQUEST(...)                                       \
     {                                                      \
-        AMQP_PARCEL_REQUEST, 1, .request = { __VA_ARGS__ } \
+        AMQP_PACKET_REQUEST, 1, .request = { __VA_ARGS__ } \
     }
 #define EVENT(...)                                     \
     {                                                  \
-        AMQP_PARCEL_EVENT, 1, .event = { __VA_ARGS__ } \
+        AMQP_PACKET_EVENT, 1, .event = { __VA_ARGS__ } \
     }
 
-// The parcels of all_push(). Brokers of two releases talk to each other during an upgrade.
+// The packets of all_push(). Brokers of two releases talk to each other during an upgrade.
 static const char golden[] =
     "00000012000103742f6e017100000000000000070002"
     "0000003801010003000000000000000000000000000000080101010100016b02000000000000000000000000"
@@ -38,12 +38,12 @@ static const struct amqp_message *message_new(struct rt_slab_pool *pool, struct 
     return amqp_message_new(pool, &draft);
 }
 
-static void all_push(struct amqp_parcels *parcels, const struct amqp_message *message) {
+static void all_push(struct amqp_packets *packets, const struct amqp_message *message) {
     const struct amqp_destination queue = {.address = {rt_bytes_of("t/n"), rt_bytes_of("q"), 7},
                                            .loop = 2};
-    const struct amqp_queue_figures figures = {.ready = 1, .consumers = 2, .exhausted = 3};
-    const struct amqp_parcel all[] = {
-        {AMQP_PARCEL_ATTACH, 1, .destination = &queue},
+    const struct amqp_queue_stats stats = {.ready = 1, .consumers = 2, .exhausted = 3};
+    const struct amqp_packet all[] = {
+        {AMQP_PACKET_ATTACH, 1, .destination = &queue},
         REQUEST(AMQP_REQUEST_PUBLISH, 3, .publish = {message, {8, 1, .is_repeat = true}}),
         REQUEST(AMQP_REQUEST_PUBLISH, 5, .publish = {message, {8, 2, .is_copy = true}}),
         REQUEST(AMQP_REQUEST_CONSUME, 2, 9,
@@ -53,20 +53,20 @@ static void all_push(struct amqp_parcels *parcels, const struct amqp_message *me
         REQUEST(AMQP_REQUEST_SETTLE, 0, 0, .settle = {{4, 5}, AMQP_OUTCOME_RELEASE, 3}),
         REQUEST(AMQP_REQUEST_CLAIM, 0, 9, .settle.id = {4, 5}),
         REQUEST(AMQP_REQUEST_DELETE, 4, .deletion.if_empty = true),
-        {AMQP_PARCEL_DETACH, 1, .may_return = true},
-        EVENT(AMQP_EVENT_ANSWER, .serial = 6, .messages = 1, .consumers = 2, .figures = &figures),
+        {AMQP_PACKET_DETACH, 1, .may_return = true},
+        EVENT(AMQP_EVENT_ANSWER, .serial = 6, .messages = 1, .consumers = 2, .stats = &stats),
         EVENT(AMQP_EVENT_DELIVERY, .consumer = 9, .delivery = {{4, 5}, message, 6, 7, true}),
         EVENT(AMQP_EVENT_ENDED, .result = AMQP_QUEUE_MOVED),
         REQUEST(AMQP_REQUEST_CONSUME, 2, 9,
                 .consume = {.is_of_stream = true, .stream = {{BROKER_REPLAY_REACHED, 7}, 3}}),
         EVENT(AMQP_EVENT_PLACED, .consumer = 9, .delivery.id.low = 7),
     };
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) amqp_parcels_push(parcels, &all[i]);
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) amqp_packets_push(packets, &all[i]);
 }
 
 // Returns the number of bytes that have travelled.
 static size_t transfer(struct rt_slab_pool *pool, struct amqp_encoder *from, size_t piece_size,
-                       struct amqp_parcels *to) {
+                       struct amqp_packets *to) {
     struct amqp_decoder decoder = {0};
     size_t total = 0;
     while (!amqp_encoder_is_empty(from)) {
@@ -111,14 +111,14 @@ Test(amqp_stream, the_message_of_a_fan_out_travels_once) {
     static const uint8_t body[1 << 16];
     struct rt_slab_pool *pool = rt_slab_pool_new(0);
     const struct amqp_message *message = message_new(pool, RT_BYTES(body, sizeof(body)));
-    struct amqp_parcel parcel = REQUEST(AMQP_REQUEST_PUBLISH, .publish.message = message);
+    struct amqp_packet packet = REQUEST(AMQP_REQUEST_PUBLISH, .publish.message = message);
     struct amqp_encoder encoder = {0};
-    struct amqp_parcels got = {0};
-    for (; parcel.pipe <= QUEUES; parcel.pipe++) amqp_parcels_push(&encoder.waiting, &parcel);
+    struct amqp_packets got = {0};
+    for (; packet.pipe <= QUEUES; packet.pipe++) amqp_packets_push(&encoder.waiting, &packet);
     cr_assert(transfer(pool, &encoder, 1000, &got) < 2 * sizeof(body));
     for (size_t i = 0; i < QUEUES; i++)
-        cr_assert(amqp_parcel_message(amqp_parcels_at(&got, i))->body.size == sizeof(body));
-    amqp_parcels_clear(&got);
+        cr_assert(amqp_packet_message(amqp_packets_at(&got, i))->body.size == sizeof(body));
+    amqp_packets_clear(&got);
     amqp_message_drop(message);
     rt_slab_pool_free(pool);
 }
@@ -133,7 +133,7 @@ Test(amqp_stream, a_malformed_parcel_is_refused) {
     };
     for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++) {
         struct amqp_decoder decoder = {0};
-        struct amqp_parcels got = {0};
+        struct amqp_packets got = {0};
         cr_assert(!amqp_decoder_feed(&decoder, NULL, malformed[i], &got) && !got.first, "%zu", i);
         amqp_decoder_fini(&decoder);
     }

@@ -8,14 +8,14 @@
 
 #include "bookie/server/node/layout.h"
 
-enum { PATIENCE_S = 3600 };
+enum { TIMEOUT_S = 3600 };
 
 void cluster_run(struct cluster *cluster, uint64_t ms) {
     rt_sim_run_for(cluster->sim, ms * RT_NS_PER_MS);
 }
 
 void cluster_wait(struct cluster *cluster, const bool *is_so) {
-    uint64_t end = rt_sim_now(cluster->sim) + PATIENCE_S * RT_NS_PER_S;
+    uint64_t end = rt_sim_now(cluster->sim) + TIMEOUT_S * RT_NS_PER_S;
     while (!*is_so) {
         cr_assert(rt_sim_step(cluster->sim), "%s", rt_sim_failure(cluster->sim));
         cr_assert_lt(rt_sim_now(cluster->sim), end, "it never happened");

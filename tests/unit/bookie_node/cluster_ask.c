@@ -5,7 +5,7 @@
 
 #include "tests/unit/bookie_node/cluster.h"
 
-enum { HEAD_MAX = 256, LENGTH_SIZE = 4, PATIENCE_MS = 30000 };
+enum { HEAD_MAX = 256, LENGTH_SIZE = 4, TIMEOUT_MS = 30000 };
 
 static const uint8_t master_key[PROTO_BK_KEY_SIZE] = "the key of the test";
 
@@ -83,7 +83,7 @@ static enum proto_bk_code ask(struct cluster_bookie *bookie,
     question.response.code = PROTO_BK_CODES;
     rt_task_init(&question.task, question_run, "test.ask");
     rt_post(bookie->cluster->client.loop, &question.task);
-    for (unsigned ms = 0; !question.is_done && ms < PATIENCE_MS; ms++)
+    for (unsigned ms = 0; !question.is_done && ms < TIMEOUT_MS; ms++)
         cluster_run(bookie->cluster, 1);
     if (!question.is_done) {
         rt_task_init(&question.task, give_up_run, "test.give_up");

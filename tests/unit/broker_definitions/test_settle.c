@@ -35,17 +35,17 @@ TestSuite(definition_settle, .init = setup, .fini = teardown);
 static bool step(int at, bool is_explicit) {
     struct cluster *self = &clusters[at];
     json_t *value = self->value && !self->lacks_subject ? json_integer(self->value) : NULL;
-    const struct definition_sight sight = {.value = value,
-                                           .made_ms = self->made_ms,
-                                           .lacks_subject = self->lacks_subject,
-                                           .is_copy = self->is_copy,
-                                           .is_explicit = is_explicit,
-                                           .publishes = !self->lists_nobody,
-                                           .is_late = self->record.local_ms < self->period_ms,
-                                           .is_recent = self->record.local_ms >= self->period_ms,
-                                           .cluster = names[at],
-                                           .now_ms = ++now_ms + self->clock_ms};
-    bool applies = definition_settle(&self->record, &sight) == DEFINITION_APPLY;
+    const struct definition_view view = {.value = value,
+                                         .made_ms = self->made_ms,
+                                         .lacks_subject = self->lacks_subject,
+                                         .is_copy = self->is_copy,
+                                         .is_explicit = is_explicit,
+                                         .publishes = !self->lists_nobody,
+                                         .is_late = self->record.local_ms < self->period_ms,
+                                         .is_recent = self->record.local_ms >= self->period_ms,
+                                         .cluster = names[at],
+                                         .now_ms = ++now_ms + self->clock_ms};
+    bool applies = definition_settle(&self->record, &view) == DEFINITION_APPLY;
     if (!self->record.version) self->record.here = (struct broker_definition_here){0};
     if (applies) self->value = (int)json_integer_value(self->record.value);
     json_decref(value);

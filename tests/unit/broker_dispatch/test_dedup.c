@@ -49,10 +49,10 @@ static bool begins(struct broker_publish *publish, uint64_t sequence) {
     publish->producer = &producer;
     publish->topic = producer.topic;
     proto_pulsar_entry_encode(&metadata, RT_BYTES(NULL, 0), &w);
-    enum broker_publish_decision turn =
+    enum broker_publish_decision decision =
         broker_part_dedup.check_publish(&dedup->part, publish, rt_buf_bytes(&entry));
     rt_buf_fini(&entry);
-    return turn == BROKER_PUBLISH_CONTINUE;
+    return decision == BROKER_PUBLISH_CONTINUE;
 }
 
 // Publishes an entry of the producer `p`. Returns whether it is stored.

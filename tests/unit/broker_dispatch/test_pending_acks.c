@@ -86,18 +86,19 @@ static struct broker_acks acks;
 static struct broker_held_acks held;
 
 static bool ack(const struct broker_txn_id *id, uint64_t ordinal) {
-    return broker_held_acks_add(&held, &acks, id, &(struct broker_ack_wish){.ordinal = ordinal}, 1);
+    return broker_held_acks_add(&held, &acks, id, &(struct broker_ack_request){.ordinal = ordinal},
+                                1);
 }
 
 // `words` has a bit for each message that is not acknowledged.
 static bool ack_some(const struct broker_txn_id *id, uint64_t ordinal, uint64_t words) {
-    return broker_held_acks_add(&held, &acks, id, &(struct broker_ack_wish){ordinal, &words, 1, 4},
-                                1);
+    return broker_held_acks_add(&held, &acks, id,
+                                &(struct broker_ack_request){ordinal, &words, 1, 4}, 1);
 }
 
 static bool ack_upto(const struct broker_txn_id *id, uint64_t ordinal) {
     return broker_held_acks_add_upto(&held, &acks, id,
-                                     &(struct broker_ack_wish){.ordinal = ordinal});
+                                     &(struct broker_ack_request){.ordinal = ordinal});
 }
 
 static bool is_held(uint64_t ordinal) {

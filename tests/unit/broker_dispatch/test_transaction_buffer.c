@@ -1,8 +1,8 @@
 // Transactions on a topic of this broker: what readers get while transactions are open, after they
 // have ended, and after a restart.
 #include "broker/parts/parts.h"
-#include "broker/parts/transactions/figures.h"
 #include "broker/parts/transactions/marker.h"
+#include "broker/parts/transactions/stats.h"
 #include "broker/parts/transactions/transactions.h"
 #include "tests/unit/broker_dispatch/stage.h"
 

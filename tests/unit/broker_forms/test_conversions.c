@@ -13,9 +13,9 @@ static struct rt_bytes fetched(struct proto_pulsar_entry entry) {
 }
 
 static struct proto_pulsar_entry converted(struct proto_pulsar_entry entry, size_t size_max) {
-    const struct broker_pulsar_wishes wishes = {.size_max = size_max, .is_exact = true};
+    const struct broker_pulsar_options options = {.size_max = size_max, .is_exact = true};
     struct rt_buf out = {0};
-    cr_assert_eq(broker_form_to_pulsar(&scratch, &entry, &wishes, &out), RT_OK);
+    cr_assert_eq(broker_form_to_pulsar(&scratch, &entry, &options, &out), RT_OK);
     const struct proto_pulsar_entry result = entry_keep(&out);
     cr_assert(rt_bytes_equal(result.broker_metadata, entry.broker_metadata));
     return result;
@@ -166,7 +166,7 @@ Test(conversions, damaged_records_get_no_new_checksum) {
     struct rt_buf out = {0};
     payload[entry.payload.size - 1] ^= 1;
     entry.payload.data = (const uint8_t *)payload;
-    cr_assert_eq(broker_form_to_pulsar(&scratch, &entry, &(struct broker_pulsar_wishes){0}, &out),
+    cr_assert_eq(broker_form_to_pulsar(&scratch, &entry, &(struct broker_pulsar_options){0}, &out),
                  RT_ECORRUPT);
     cr_assert_eq(broker_form_keep_records(&scratch, &entry, (bool[3]){true}, &out), RT_ECORRUPT);
     cr_assert_eq(out.size, 0);

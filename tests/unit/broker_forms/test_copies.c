@@ -107,9 +107,9 @@ CopyTest(a_packed_batch_keeps_its_codec_and_timestamps) {
 CopyTest(a_copy_that_is_converted_for_the_log_keeps_its_time_and_names_no_producer) {
     const struct proto_pulsar_entry copy =
         copy_of(kafka_entry_of(sample_batch(PROTO_KAFKA_GZIP)), ORIGINAL);
-    const struct broker_pulsar_wishes wishes = {.is_exact = true, .adds_mark = true};
+    const struct broker_pulsar_options options = {.is_exact = true, .adds_mark = true};
     struct rt_buf out = {0};
-    cr_assert(!broker_form_to_pulsar(&scratch, &copy, &wishes, &out));
+    cr_assert(!broker_form_to_pulsar(&scratch, &copy, &options, &out));
     const struct proto_pulsar_entry converted = entry_keep(&out);
     cr_expect_eq(broker_form_summarize(&converted).producer_id, PROTO_KAFKA_ABSENT);
     cr_expect_eq(broker_original_read(converted.metadata).time_us, 300);

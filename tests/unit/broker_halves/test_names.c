@@ -9,8 +9,8 @@ Test(halves_names, a_name_says_its_role_and_its_target) {
         const char *target;
     } cases[] = {
         {"persistent://a/b/half.g.t", BROKER_HALF_NONE, ""},
-        {"persistent://a/b/__half.g.t", BROKER_HALF_COMPANION, "persistent://a/b/t"},
-        {"persistent://a/b/__half.g.t.u", BROKER_HALF_COMPANION, "persistent://a/b/t.u"},
+        {"persistent://a/b/__half.g.t", BROKER_HALF_STAGING, "persistent://a/b/t"},
+        {"persistent://a/b/__half.g.t.u", BROKER_HALF_STAGING, "persistent://a/b/t.u"},
         {"persistent://a/b/__half.g.t-DLQ", BROKER_HALF_LETTERS, "persistent://a/b/t"},
         {"persistent://a/b/__half.", BROKER_HALF_INVALID, ""},
         {"persistent://a/b/__half.g", BROKER_HALF_INVALID, ""},
@@ -51,16 +51,16 @@ Test(half_names, a_companion_with_delays_names_its_partition) {
          "persistent://a/b/__delay.t-partition-x.all.00000000000000ff"}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct broker_name name;
-        struct rt_buf companion = {0}, target = {0};
+        struct rt_buf staging = {0}, target = {0};
         cr_assert(!broker_name_parse(rt_bytes_of(cases[i][0]), &name));
-        broker_delays_companion(&name, 255, &companion);
-        cr_assert(rt_bytes_equal(rt_buf_bytes(&companion), rt_bytes_of(cases[i][1])), "%s",
+        broker_delays_staging(&name, 255, &staging);
+        cr_assert(rt_bytes_equal(rt_buf_bytes(&staging), rt_bytes_of(cases[i][1])), "%s",
                   cases[i][1]);
-        cr_assert(!broker_name_parse(rt_buf_bytes(&companion), &name));
-        cr_assert(broker_name_holds_delays(&name) && !broker_name_is_companion(&name));
+        cr_assert(!broker_name_parse(rt_buf_bytes(&staging), &name));
+        cr_assert(broker_name_holds_delays(&name) && !broker_name_is_staging(&name));
         broker_delays_target(&name, &target);
         cr_assert(rt_bytes_equal(rt_buf_bytes(&target), rt_bytes_of(cases[i][0])));
-        rt_buf_fini(&companion);
+        rt_buf_fini(&staging);
         rt_buf_fini(&target);
     }
 }

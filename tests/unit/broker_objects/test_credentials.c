@@ -214,7 +214,7 @@ static struct object_store_settings settings_of_aws(void) {
                                           .bucket = "bucket",
                                           .endpoint = user_s3_url(&user),
                                           .region = "eu-west-1",
-                                          .patience_ms = 3000};
+                                          .wait_timeout_ms = 3000};
 }
 
 // Stores an object with the credentials that are found.
@@ -387,7 +387,7 @@ static struct object_store_settings settings_of_google(void) {
     return (struct object_store_settings){.driver = "google-cloud-storage",
                                           .bucket = "bucket",
                                           .endpoint = user_s3_url(&user),
-                                          .patience_ms = 3000};
+                                          .wait_timeout_ms = 3000};
 }
 
 static const char *account_file(void) {

@@ -18,7 +18,7 @@ static char folder[64];
 
 static void open_folder(void) {
     const struct object_store_settings settings = {
-        .driver = "filesystem", .folder = folder, .part_bytes = PART, .patience_ms = 1000};
+        .driver = "filesystem", .folder = folder, .part_bytes = PART, .wait_timeout_ms = 1000};
     cr_assert_eq(user_open(&user, &settings), RT_OK, "%s", user.why.text);
 }
 
@@ -197,9 +197,11 @@ static rt_err counting_list(struct rt_machine *machine, const char *path,
     return usual_files->dir_list(machine, path, listing, why);
 }
 
-static void open_with(struct user *of, const char *path, uint64_t patience_ms) {
-    const struct object_store_settings settings = {
-        .driver = "filesystem", .folder = path, .part_bytes = PART, .patience_ms = patience_ms};
+static void open_with(struct user *of, const char *path, uint64_t wait_timeout_ms) {
+    const struct object_store_settings settings = {.driver = "filesystem",
+                                                   .folder = path,
+                                                   .part_bytes = PART,
+                                                   .wait_timeout_ms = wait_timeout_ms};
     cr_assert_eq(user_open(of, &settings), RT_OK, "%s", of->why.text);
 }
 
@@ -347,7 +349,7 @@ static void begin_shaky(void) {
     cr_assert_eq(user_put(&user, "x", 10, 10, USER_ENDS), RT_OK);
 }
 
-// The share is back before the store's patience ends, so each operation has to succeed.
+// The share is back before the store's timeout expires, so each operation has to succeed.
 static void with_each_script(void (*check)(unsigned script)) {
     for (unsigned i = 0; i < 2u << SCRIPT_CALLS; i++) {
         share.leaves_mount_point = i & 1;

@@ -10,7 +10,7 @@
 #include "runtime/file.h"
 #include "runtime/real/real.h"
 
-#define PATIENCE_NS (600 * RT_NS_PER_S)
+#define TIMEOUT_NS (600 * RT_NS_PER_S)
 
 struct step {
     struct rt_task task, closed;
@@ -50,7 +50,7 @@ static rt_err step_take(struct step *step, struct user *user, void (*body)(struc
     rt_task_init(&step->task, step_run, "test.step");
     rt_post(rt_machine_loop(user->machine, 0), &step->task);
     const struct timespec pause = {.tv_nsec = 100000};
-    uint64_t end_ns = user->sim ? rt_sim_now(user->sim) + PATIENCE_NS : 0;
+    uint64_t end_ns = user->sim ? rt_sim_now(user->sim) + TIMEOUT_NS : 0;
     while (!atomic_load(&step->over)) {
         if (!user->sim) {
             nanosleep(&pause, NULL);

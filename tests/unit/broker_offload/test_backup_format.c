@@ -198,9 +198,10 @@ Test(backup_format, note_of_sealed_pieces_has_the_key_of_its_ledger) {
     struct backup_piece found;
     struct backup_key key;
     cr_assert(backup_manifest_unlock(&manifest, &operators, &arena));
-    backup_note_write((struct ledger_wish){3, 2}, &manifest.ledgers[1], &out);
+    backup_note_write((struct ledger_preference){3, 2}, &manifest.ledgers[1], &out);
     struct rt_bytes note = keep(&out);
-    cr_assert(rt_bytes_equal(note, unhex(SEALED_NOTE)) && backup_note_wish(note).ack_quorum == 2);
+    cr_assert(rt_bytes_equal(note, unhex(SEALED_NOTE)) &&
+              backup_note_preference(note).ack_quorum == 2);
     cr_assert(backup_note_find(note, 3, &found) && found.offset == 70);
     cr_assert(backup_note_key(note, &key) && !backup_piece_unseal(unhex(SEALED_PIECE), &key, &out));
     cr_assert(rt_bytes_equal(keep(&out), unhex(PIECE)));
@@ -210,10 +211,10 @@ Test(backup_format, note_of_sealed_pieces_has_the_key_of_its_ledger) {
 Test(backup_format, note_finds_the_piece_of_each_entry) {
     struct rt_buf out = {0};
     struct backup_piece found;
-    backup_note_write((struct ledger_wish){3, 2}, &ledgers[1], &out);
+    backup_note_write((struct ledger_preference){3, 2}, &ledgers[1], &out);
     struct rt_bytes note = keep(&out);
     cr_assert(rt_bytes_equal(note, unhex("010302028280800500140381808001460f02")));
-    cr_assert_eq(backup_note_wish(note).write_quorum, 3);
+    cr_assert_eq(backup_note_preference(note).write_quorum, 3);
     for (int64_t entry = -1; entry <= 5; entry++) {
         cr_assert_eq(backup_note_find(note, entry, &found), entry >= 0 && entry < 5);
         if (entry >= 0 && entry < 5) cr_assert_eq(found.offset, entry < 3 ? 0 : 70);

@@ -3,15 +3,15 @@
 
 #include "broker/cluster/owners/claim.h"
 
-static const struct broker_claim_sight nothing = {0}, foreign = {.is_there = true},
-                                       former = {.is_there = true, .is_former = true},
-                                       own = {.is_there = true, .is_own = true, .is_current = true},
-                                       stale = {.is_there = true, .is_own = true};
+static const struct broker_claim_view nothing = {0}, foreign = {.is_there = true},
+                                      former = {.is_there = true, .is_former = true},
+                                      own = {.is_there = true, .is_own = true, .is_current = true},
+                                      stale = {.is_there = true, .is_own = true};
 
-static void expect(bool is_wanted, const struct broker_claim_sight *sight,
+static void expect(bool is_wanted, const struct broker_claim_view *view,
                    enum broker_claim_move move, enum broker_claim_state wanted) {
     enum broker_claim_state state = BROKER_CLAIM_OPEN;
-    cr_expect_eq(broker_claim_next(is_wanted, sight, &state), move);
+    cr_expect_eq(broker_claim_next(is_wanted, view, &state), move);
     cr_expect_eq(state, wanted);
 }
 

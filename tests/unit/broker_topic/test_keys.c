@@ -240,10 +240,11 @@ static void send(struct churn *churn, struct broker_member *to, uint64_t ordinal
 static void deliver_new(struct churn *churn) {
     if (churn->next > ENTRIES) return;
     uint64_t ordinal = churn->next++;
-    struct broker_member *taker = broker_keys_taker(&churn->keys, slot_of(churn, ordinal), ordinal);
+    struct broker_member *recipient =
+        broker_keys_recipient(&churn->keys, slot_of(churn, ordinal), ordinal);
     bool has_room = rt_random_below(&churn->random, 4) > 0;
-    if (taker && has_room)
-        send(churn, taker, ordinal);
+    if (recipient && has_room)
+        send(churn, recipient, ordinal);
     else
         broker_keys_wait(&churn->keys, slot_of(churn, ordinal), ordinal);
 }
@@ -254,7 +255,7 @@ static void deliver_waiting(struct churn *churn) {
     uint64_t ordinal = broker_keys_next(member);
     if (!ordinal) return;
     cr_assert(broker_keys_is_next(&churn->keys, slot_of(churn, ordinal), ordinal));
-    cr_assert_eq(broker_keys_taker(&churn->keys, slot_of(churn, ordinal), ordinal), member);
+    cr_assert_eq(broker_keys_recipient(&churn->keys, slot_of(churn, ordinal), ordinal), member);
     if (churn->is_done[ordinal])
         broker_keys_next_drop(&churn->keys, member);
     else
@@ -333,8 +334,8 @@ Test(broker_keys, slot_drains_before_it_changes_owner_while_other_slots_go_on) {
             other = slot;
     }
     cr_assert(moved && other);
-    cr_expect_eq(broker_keys_taker(&keys, other, 2000), &a);
-    cr_expect_null(broker_keys_taker(&keys, moved, 2001));
+    cr_expect_eq(broker_keys_recipient(&keys, other, 2000), &a);
+    cr_expect_null(broker_keys_recipient(&keys, moved, 2001));
     broker_keys_wait(&keys, moved, 2001);
     cr_expect_eq(broker_keys_next(&b), 0);
     broker_keys_returned(&keys, moved);
@@ -350,7 +351,7 @@ Test(broker_keys, out_of_order_delivery_needs_no_draining) {
     for (uint32_t slot = 1; slot <= 1000; slot++) broker_keys_sent(&keys, slot, slot);
     cr_assert_eq(broker_keys_join(&keys, &b, RT_BYTES_LITERAL("b"), NULL, 0), RT_OK);
     for (uint32_t slot = 1; slot <= 1000; slot++)
-        cr_assert_eq(broker_keys_taker(&keys, slot, 2000), broker_keys_owner(&keys, slot));
+        cr_assert_eq(broker_keys_recipient(&keys, slot, 2000), broker_keys_owner(&keys, slot));
     broker_keys_fini(&keys);
 }
 

@@ -23,20 +23,21 @@ static bool set_read(const char *text, struct keeper_set *set, struct keeper_tie
     "}},\"spec\":{\"replicas\":5,\"selector\":{\"matchLabels\":"                        \
     "{\"app\":\"pulsar\",\"component\":\"bookie\"}}}}"
 
-#define WISH(replicas, revision, kept)                                                 \
+#define DESIRED(replicas, revision, kept)                                              \
     SET("\"geminga.io/replicas\":\"" replicas "\",\"geminga.io/revision\":\"" revision \
         "\",\"geminga.io/wanted\":\"" kept "\"")
 
 Test(keeper_objects, a_rollback_does_not_restore_the_wanted_number) {
     struct keeper_set set;
     struct keeper_tier tier = {0};
-    cr_assert(set_read(WISH("3", "8", "5@7"), &set, &tier));
-    cr_assert(tier.wanted == 3 && set.is_wish_new);
-    cr_assert_str_eq(set.wish, "3@8");
-    cr_assert(set_read(WISH("5", "7", "3@8"), &set, &tier));
-    cr_assert(tier.wanted == 3 && !set.is_wish_new);
-    cr_assert(set_read(WISH("5", "", "3@8"), &set, &tier), "rendered manifests have no revision");
-    cr_assert(tier.wanted == 5 && set.is_wish_new && !set.wish[0]);
+    cr_assert(set_read(DESIRED("3", "8", "5@7"), &set, &tier));
+    cr_assert(tier.wanted == 3 && set.is_desired_value_new);
+    cr_assert_str_eq(set.desired, "3@8");
+    cr_assert(set_read(DESIRED("5", "7", "3@8"), &set, &tier));
+    cr_assert(tier.wanted == 3 && !set.is_desired_value_new);
+    cr_assert(set_read(DESIRED("5", "", "3@8"), &set, &tier),
+              "rendered manifests have no revision");
+    cr_assert(tier.wanted == 5 && set.is_desired_value_new && !set.desired[0]);
 }
 
 Test(keeper_objects, state_of_a_change_is_in_annotations) {

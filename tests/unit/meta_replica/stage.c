@@ -8,7 +8,7 @@
 #include "runtime/file.h"
 #include "runtime/mem.h"
 
-#define PATIENCE_NS (60 * RT_NS_PER_S)
+#define TIMEOUT_NS (60 * RT_NS_PER_S)
 
 // EVENTS OF A REPLICA
 
@@ -250,7 +250,7 @@ struct waiting {
 static void wait_for(struct waiting *waiting, bool (*done)(struct rt_sim_condition *),
                      const char *what) {
     waiting->condition.done = done;
-    bool is_so = rt_sim_run_until(waiting->stage->sim, &waiting->condition, PATIENCE_NS);
+    bool is_so = rt_sim_run_until(waiting->stage->sim, &waiting->condition, TIMEOUT_NS);
     cr_assert(is_so, "waited a minute for %s", what);
 }
 

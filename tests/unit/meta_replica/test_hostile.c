@@ -167,7 +167,7 @@ Test(meta_replica_hostile, peer_that_does_not_reply_to_a_hello_is_dialed_again) 
 Test(meta_replica_hostile, half_open_connections_of_a_peer_do_not_keep_it_out) {
     struct stage stage;
     open_three(&stage);
-    rt_sim_connection_patience(stage.sim, 3600 * RT_NS_PER_S);
+    rt_sim_connection_timeout(stage.sim, 3600 * RT_NS_PER_S);
     for (unsigned i = 0; i < 300; i++) {
         rt_sim_half_open(stage.sim, stage.nodes[1].sim_node, stage.nodes[2].sim_node);
         stage_pass(&stage, 100);

@@ -36,9 +36,9 @@ static void stage(unsigned count) {
 }
 
 static void ask(enum meta_member_kind kind, uint64_t id, const char *address) {
-    struct meta_member_wish wish = {.kind = kind, .id = id};
-    snprintf(wish.address, sizeof(wish.address), "%s", address);
-    meta_member_step(&wish, &view, &step);
+    struct meta_member_change change = {.kind = kind, .id = id};
+    snprintf(change.address, sizeof(change.address), "%s", address);
+    meta_member_step(&change, &view, &step);
 }
 
 static void add_fourth(void) {

@@ -193,7 +193,7 @@ static void on_answered(struct meta_member_request *request) {
 
 static void ask_piece(struct stage_node *node, void *argument) {
     (void)argument;
-    asked = (struct asked){.request = {.wish = {META_MEMBER_REMOVE, 9, ""}, .done = on_answered}};
+    asked = (struct asked){.request = {.goal = {META_MEMBER_REMOVE, 9, ""}, .done = on_answered}};
     meta_replica_member_request(node->replica, &asked.request);
 }
 

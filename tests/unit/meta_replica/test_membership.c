@@ -390,7 +390,7 @@ Test(meta_replica_membership, removal_does_not_count_on_a_member_whose_connectio
     stage_pass(&stage, 1000);
     stage_crash(&stage, dead, RT_SIM_KILL);
     stage_pass(&stage, 20);
-    struct meta_member_request request = {.wish = {.kind = META_MEMBER_REMOVE, .id = kept},
+    struct meta_member_request request = {.goal = {.kind = META_MEMBER_REMOVE, .id = kept},
                                           .done = request_done};
     stage_run(stage_node(&stage, leader), request_piece, &request);
     stage_pass(&stage, 5000);

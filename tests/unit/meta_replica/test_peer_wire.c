@@ -186,26 +186,28 @@ Test(meta_replica_peer_wire, membership_requests_and_replies_survive_encoding) {
 }
 
 Test(meta_replica_peer_wire, wishes_of_operators_and_their_answers_have_these_bytes) {
-    static const uint8_t wish_bytes[] = {10, 0, 0, 0, 0, 0, 0, 0, 7,   1,  0,
-                                         0,  0, 0, 0, 0, 0, 4, 2, 'm', '4'};
+    static const uint8_t request_bytes[] = {10, 0, 0, 0, 0, 0, 0, 0, 7,   1,  0,
+                                            0,  0, 0, 0, 0, 0, 4, 2, 'm', '4'};
     static const uint8_t step_bytes[] = {11, 0, 0, 0, 0, 0, 0, 0, 7,   2,  0,
                                          0,  0, 0, 0, 0, 0, 3, 2, 'n', 'o'};
-    const struct meta_member_wish wish = {META_MEMBER_ADD, 4, "m4"};
+    const struct meta_member_change goal = {META_MEMBER_ADD, 4, "m4"};
     const struct meta_member_answer answer = {META_MEMBER_REFUSED, 3, "no"};
-    struct meta_member_wish wished;
+    struct meta_member_change preferred;
     struct meta_member_answer answered;
     struct rt_buf buf = {0};
     struct rt_writer w = rt_writer_into(&buf);
     uint64_t ticket;
-    meta_peer_wish_encode(7, &wish, &w);
-    cr_assert(rt_bytes_equal(rt_buf_bytes(&buf), RT_BYTES(wish_bytes, sizeof(wish_bytes))));
-    cr_assert_eq(meta_peer_wish_decode(rt_buf_bytes(&buf), &ticket, &wished), RT_OK);
-    cr_assert(ticket == 7 && wished.kind == wish.kind && wished.id == 4);
-    cr_assert_str_eq(wished.address, "m4");
+    meta_peer_member_request_encode(7, &goal, &w);
+    cr_assert(rt_bytes_equal(rt_buf_bytes(&buf), RT_BYTES(request_bytes, sizeof(request_bytes))));
+    cr_assert_eq(meta_peer_member_request_decode(rt_buf_bytes(&buf), &ticket, &preferred), RT_OK);
+    cr_assert(ticket == 7 && preferred.kind == goal.kind && preferred.id == 4);
+    cr_assert_str_eq(preferred.address, "m4");
     for (size_t size = 0; size < buf.size; size++)
-        cr_assert_eq(meta_peer_wish_decode(RT_BYTES(buf.data, size), &ticket, &wished), RT_EPROTO);
+        cr_assert_eq(meta_peer_member_request_decode(RT_BYTES(buf.data, size), &ticket, &preferred),
+                     RT_EPROTO);
     buf.data[9] = 3;  // no such kind
-    cr_assert_eq(meta_peer_wish_decode(rt_buf_bytes(&buf), &ticket, &wished), RT_EPROTO);
+    cr_assert_eq(meta_peer_member_request_decode(rt_buf_bytes(&buf), &ticket, &preferred),
+                 RT_EPROTO);
     rt_buf_clear(&buf);
     w = rt_writer_into(&buf);
     meta_peer_step_encode(7, &answer, &w);

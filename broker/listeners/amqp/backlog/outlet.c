@@ -29,7 +29,7 @@ struct amqp_outlet {
     bool is_writer_open;
     struct rt_list waiting, written;
     struct rt_flush advance;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     struct rt_task *closed;
 };
 
@@ -115,7 +115,7 @@ static void export_write(struct amqp_outlet *self, struct export_item *item) {
 
 static void outlet_free(struct amqp_outlet *self) {
     writer_close(self);
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     rt_flush_forget(self->store->server->loop, &self->advance);
     rt_defer(self->store->server->loop, self->closed);
     rt_free(self);
@@ -155,8 +155,8 @@ struct amqp_append_tag *amqp_outlet_add(struct amqp_outlet *outlet,
     return &item->tag;
 }
 
-static void on_patience_over(struct rt_timer *timer) {
-    writer_close(rt_container_of(timer, struct amqp_outlet, patience));
+static void on_timeout(struct rt_timer *timer) {
+    writer_close(rt_container_of(timer, struct amqp_outlet, timeout));
 }
 
 struct amqp_outlet *amqp_outlet_open(const struct amqp_store *store,
@@ -170,12 +170,12 @@ struct amqp_outlet *amqp_outlet_open(const struct amqp_store *store,
     rt_list_init(&self->waiting);
     rt_list_init(&self->written);
     rt_flush_init(&self->advance, advance_run, "amqp.outlet");
-    rt_timer_init(&self->patience, store->server->loop, on_patience_over, "amqp.outlet");
+    rt_timer_init(&self->timeout, store->server->loop, on_timeout, "amqp.outlet");
     return self;
 }
 
 void amqp_outlet_close(struct amqp_outlet *outlet, struct rt_task *closed) {
     outlet->closed = closed;
-    rt_timer_after(&outlet->patience, CLOSE_MS * RT_NS_PER_MS);
+    rt_timer_after(&outlet->timeout, CLOSE_MS * RT_NS_PER_MS);
     outlet_wake(outlet);
 }

@@ -1,6 +1,6 @@
 // What a session's end and a queue say to each other. The end attaches to a queue, sends requests
 // and gets events; a link carries both in order. Requests and events are plain values, except for
-// `message` and `figures`, which are borrowed during the call.
+// `message` and `stats`, which are borrowed during the call.
 //
 //   attach -> ATTACHED -> requests and events -> [ENDED] -> detach
 //         \-> ENDED -> detach
@@ -57,7 +57,7 @@ enum amqp_request_kind {
     AMQP_REQUEST_DECLARE,  // * the counts; it restarts the time of x-expires
     AMQP_REQUEST_PURGE,    // *
     AMQP_REQUEST_DELETE,   // * `deletion`: removes the record and the messages; ENDED follows
-    AMQP_REQUEST_FIGURES,  // *
+    AMQP_REQUEST_STATS,    // *
     AMQP_REQUEST_CLAIM,  //   `consumer`, `settle.id`; gets and cancelled consumers need no CONSUME
     AMQP_REQUEST_CLAIMED,
     AMQP_REQUEST_KIND_COUNT
@@ -134,7 +134,7 @@ enum amqp_queue_result {
 };
 
 // All members are uint64_t. Totals count from the time when this owner opened the queue.
-struct amqp_queue_figures {
+struct amqp_queue_stats {
     uint64_t ready, ready_bytes, unacked, unacked_bytes;
     uint64_t delayed;       // messages that wait for their time or for a retry
     uint64_t dead_waiting;  // dead letters whose copies are not stored yet
@@ -146,7 +146,7 @@ struct amqp_queue_figures {
 
 enum amqp_event_kind {
     AMQP_EVENT_ATTACHED,   // requests may be sent; a new queue's topic and subscription exist
-    AMQP_EVENT_ANSWER,     // `serial`, `result`, `messages`, `consumers`, `figures`
+    AMQP_EVENT_ANSWER,     // `serial`, `result`, `messages`, `consumers`, `stats`
     AMQP_EVENT_DELIVERY,   // `consumer`, `delivery`; for a get also `serial` and `messages`
     AMQP_EVENT_ACTIVATED,  // `consumer` is the single active consumer
     AMQP_EVENT_ENDED,      // `result`; the last event. Requests are ignored from now on
@@ -169,7 +169,7 @@ struct amqp_queue_event {
     uint32_t messages;   // ready (DECLARE, GET) or removed (PURGE, DELETE)
     uint32_t consumers;  // DECLARE
     struct amqp_delivery delivery;
-    const struct amqp_queue_figures *figures;  // FIGURES
+    const struct amqp_queue_stats *stats;  // STATS
 };
 
 // THE QUEUE'S SIDE OF A LINK. Loop: the queue's.

@@ -5,9 +5,10 @@
 
 enum {
     DRIFT_BYTES_MAX = 64 << 10,
-    LANE_BYTES_MIN = 1 << 20,
-    LANE_DIVISOR = 4,  // The lanes of one kind on all loops take this part of the tenant's room.
-    RECHECK_MS = 10    // Other tenants and loops do not report that they have freed memory.
+    WORKER_BYTES_MIN = 1 << 20,
+    // The workers of one kind on all loops take this part of the tenant's room.
+    WORKER_DIVISOR = 4,
+    RECHECK_MS = 10  // Other tenants and loops do not report that they have freed memory.
 };
 
 // CHARGES
@@ -44,20 +45,20 @@ void amqp_tenant_recharge(struct amqp_tenant *tenant, enum amqp_pool pool, size_
 
 // COPIES
 
-static bool lane_has_room(const struct amqp_tenant *tenant, size_t bytes) {
-    if (bytes < LANE_BYTES_MIN) return true;
+static bool worker_has_room(const struct amqp_tenant *tenant, size_t bytes) {
+    if (bytes < WORKER_BYTES_MIN) return true;
     const struct rt_budget *flight = tenant->budgets[AMQP_POOL_FLIGHT];
-    return bytes < rt_budget_room(flight) / LANE_DIVISOR / tenant->server->service->count &&
+    return bytes < rt_budget_room(flight) / WORKER_DIVISOR / tenant->server->service->count &&
            !rt_budget_is_tight(flight);
 }
 
 // A woken caller may not use its turn, so the timer runs while any other one waits.
-static void lane_wake(struct amqp_tenant *tenant, struct amqp_copy_lane *lane) {
-    for (size_t bytes = lane->bytes; !rt_list_is_empty(&lane->waits);) {
-        if (!lane_has_room(tenant, bytes))
+static void worker_wake(struct amqp_tenant *tenant, struct amqp_copy_worker *worker) {
+    for (size_t bytes = worker->bytes; !rt_list_is_empty(&worker->waits);) {
+        if (!worker_has_room(tenant, bytes))
             return rt_timer_after(&tenant->recheck, RECHECK_MS * RT_NS_PER_MS);
         struct amqp_copy_wait *wait =
-            rt_container_of(rt_list_pop_front(&lane->waits), struct amqp_copy_wait, link);
+            rt_container_of(rt_list_pop_front(&worker->waits), struct amqp_copy_wait, link);
         bytes += wait->size;
         wait->size = 0;
         rt_flush_later(tenant->server->loop, wait->wake);
@@ -70,22 +71,22 @@ void amqp_copy_wait_cancel(struct amqp_copy_wait *wait) {
 }
 
 bool amqp_copy_begin(struct amqp_tenant *tenant, struct amqp_copy_wait *wait, size_t size) {
-    struct amqp_copy_lane *lane = &tenant->lanes[size > AMQP_LARGE_BYTES];
+    struct amqp_copy_worker *worker = &tenant->workers[size > AMQP_LARGE_BYTES];
     assert(size);
     if (wait->size) return false;
-    if (!lane_has_room(tenant, lane->bytes)) {
+    if (!worker_has_room(tenant, worker->bytes)) {
         wait->size = size;
-        rt_list_push_back(&lane->waits, &wait->link);
+        rt_list_push_back(&worker->waits, &wait->link);
         rt_flush_later(tenant->server->loop, &tenant->settle);
         return false;
     }
-    lane->bytes += size;
+    worker->bytes += size;
     amqp_tenant_charge(tenant, AMQP_POOL_FLIGHT, size);
     return true;
 }
 
 void amqp_copy_end(struct amqp_tenant *tenant, size_t size) {
-    tenant->lanes[size > AMQP_LARGE_BYTES].bytes -= size;
+    tenant->workers[size > AMQP_LARGE_BYTES].bytes -= size;
     amqp_tenant_release(tenant, AMQP_POOL_FLIGHT, size);
 }
 
@@ -95,8 +96,8 @@ static void settle_run(struct rt_flush *flush) {
     struct amqp_tenant *tenant = rt_container_of(flush, struct amqp_tenant, settle);
     pool_settle(tenant, AMQP_POOL_FLIGHT);
     pool_settle(tenant, AMQP_POOL_STATE);
-    lane_wake(tenant, &tenant->lanes[0]);
-    lane_wake(tenant, &tenant->lanes[1]);
+    worker_wake(tenant, &tenant->workers[0]);
+    worker_wake(tenant, &tenant->workers[1]);
 }
 
 static void on_recheck(struct rt_timer *timer) {
@@ -109,8 +110,8 @@ static struct amqp_tenant *tenant_new(struct amqp_server *server, struct rt_byte
     tenant->account = rt_account_get(rt_loop_machine(server->loop), name);
     tenant->budgets[AMQP_POOL_FLIGHT] = rt_flight_budget(server->loop, tenant->account);
     tenant->budgets[AMQP_POOL_STATE] = rt_state_budget(server->loop, tenant->account);
-    rt_list_init(&tenant->lanes[0].waits);
-    rt_list_init(&tenant->lanes[1].waits);
+    rt_list_init(&tenant->workers[0].waits);
+    rt_list_init(&tenant->workers[1].waits);
     rt_flush_init(&tenant->settle, settle_run, "amqp.tenant");
     rt_timer_init(&tenant->recheck, server->loop, on_recheck, "amqp.tenant");
     HASH_ADD_KEYPTR(hh, server->tenants, rt_account_name(tenant->account), name.size, tenant);

@@ -39,10 +39,10 @@ struct amqp_tenant {
     size_t bytes[AMQP_POOLS];
     struct rt_charge charges[AMQP_POOLS];
     struct rt_flush settle;
-    struct amqp_copy_lane {
+    struct amqp_copy_worker {
         size_t bytes;
         struct rt_list waits;
-    } lanes[2];  // for small and for large copies
+    } workers[2];  // for small and for large copies
     struct rt_timer recheck;
 };
 

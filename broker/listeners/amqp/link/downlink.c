@@ -25,8 +25,8 @@ struct relay {
 
 static void event_send(struct amqp_downlink *downlink, uint64_t pipe,
                        const struct amqp_queue_event *event) {
-    const struct amqp_parcel parcel = {AMQP_PARCEL_EVENT, pipe, .event = *event};
-    amqp_parcels_push(&downlink->out.waiting, &parcel);
+    const struct amqp_packet packet = {AMQP_PACKET_EVENT, pipe, .event = *event};
+    amqp_packets_push(&downlink->out.waiting, &packet);
     broker_stream_server_wake(&downlink->stream);
 }
 
@@ -35,17 +35,17 @@ static void on_event(struct amqp_pipe *pipe, const struct amqp_queue_event *even
     event_send(relay->downlink, relay->remote_id, event);
 }
 
-static void relay_open(struct amqp_downlink *downlink, const struct amqp_parcel *parcel) {
+static void relay_open(struct amqp_downlink *downlink, const struct amqp_packet *packet) {
     const struct amqp_queue_event gone = {.kind = AMQP_EVENT_ENDED, .result = AMQP_QUEUE_DELETED};
-    struct amqp_carrier *carrier = amqp_posts_carrier(downlink->links, parcel->destination);
-    if (!carrier || !broker_namespace_is_valid(parcel->destination->address.space))
-        return event_send(downlink, parcel->pipe, &gone);
+    struct amqp_carrier *carrier = amqp_posts_carrier(downlink->links, packet->destination);
+    if (!carrier || !broker_namespace_is_valid(packet->destination->address.space))
+        return event_send(downlink, packet->pipe, &gone);
     struct relay *relay = RT_NEW(struct relay);
     relay->pipe.on_event = on_event;
     relay->downlink = downlink;
-    relay->remote_id = parcel->pipe;
+    relay->remote_id = packet->pipe;
     HASH_ADD(hh, downlink->relays, remote_id, sizeof(relay->remote_id), relay);
-    amqp_pipe_open(&relay->pipe, carrier, parcel->destination);
+    amqp_pipe_open(&relay->pipe, carrier, packet->destination);
 }
 
 static void relay_close(struct amqp_downlink *downlink, struct relay *relay, bool may_return) {
@@ -54,20 +54,20 @@ static void relay_close(struct amqp_downlink *downlink, struct relay *relay, boo
     rt_free(relay);
 }
 
-// Returns false if no uplink would send this parcel.
-static bool parcel_relay(struct amqp_downlink *downlink, const struct amqp_parcel *parcel) {
+// Returns false if no uplink would send this packet.
+static bool packet_relay(struct amqp_downlink *downlink, const struct amqp_packet *packet) {
     struct relay *relay;
-    if (parcel->kind == AMQP_PARCEL_ATTACH) {
-        if (parcel->pipe != ++downlink->last_remote_id) return false;
-        relay_open(downlink, parcel);
+    if (packet->kind == AMQP_PACKET_ATTACH) {
+        if (packet->pipe != ++downlink->last_remote_id) return false;
+        relay_open(downlink, packet);
         return true;
     }
-    HASH_FIND(hh, downlink->relays, &parcel->pipe, sizeof(parcel->pipe), relay);
-    if (relay && parcel->kind == AMQP_PARCEL_REQUEST)
-        amqp_pipe_send(&relay->pipe, &parcel->request);
-    if (relay && parcel->kind == AMQP_PARCEL_DETACH)
-        relay_close(downlink, relay, parcel->may_return);
-    return parcel->kind != AMQP_PARCEL_EVENT;
+    HASH_FIND(hh, downlink->relays, &packet->pipe, sizeof(packet->pipe), relay);
+    if (relay && packet->kind == AMQP_PACKET_REQUEST)
+        amqp_pipe_send(&relay->pipe, &packet->request);
+    if (relay && packet->kind == AMQP_PACKET_DETACH)
+        relay_close(downlink, relay, packet->may_return);
+    return packet->kind != AMQP_PACKET_EVENT;
 }
 
 // STREAMS
@@ -87,10 +87,10 @@ static void downlink_end(struct amqp_links *links, struct amqp_downlink *downlin
 static bool piece_receive(struct broker_stream_server *stream, struct rt_bytes piece) {
     struct amqp_downlink *downlink = downlink_of(stream);
     struct rt_slab_pool *pool = rt_loop_slabs(downlink->links->server->loop);
-    struct amqp_parcels parcels = {0};
-    bool is_valid = amqp_decoder_feed(&downlink->in, pool, piece, &parcels);
-    for (; parcels.first; amqp_parcels_pop(&parcels))
-        is_valid = is_valid && parcel_relay(downlink, amqp_parcels_at(&parcels, 0));
+    struct amqp_packets packets = {0};
+    bool is_valid = amqp_decoder_feed(&downlink->in, pool, piece, &packets);
+    for (; packets.first; amqp_packets_pop(&packets))
+        is_valid = is_valid && packet_relay(downlink, amqp_packets_at(&packets, 0));
     return is_valid;
 }
 

@@ -10,7 +10,7 @@ enum {
     // A move causes a few failures, which are not worth a warning.
     FAILURES_PER_WARNING = 30,
     IDLE_TICKS = 15,
-    DELETE_PATIENCE_MS = 3000,
+    DELETE_TIMEOUT_MS = 3000,
 };
 
 static bool link_has_work(const struct amqp_link *link) {
@@ -119,7 +119,7 @@ static void overdue_delete_enforce(const struct amqp_link *link) {
     struct amqp_server *server = link->links->server;
     for (const struct amqp_question *at = link->questions; at; at = at->hh.next) {
         const struct amqp_queue_request *request = &at->request;
-        if (rt_loop_now(server->loop) - at->asked_ns < DELETE_PATIENCE_MS * RT_NS_PER_MS) return;
+        if (rt_loop_now(server->loop) - at->asked_ns < DELETE_TIMEOUT_MS * RT_NS_PER_MS) return;
         if (request->kind == AMQP_REQUEST_DELETE && !request->deletion.if_unused &&
             !request->deletion.if_empty)
             return server->queue_host->remove_record(server, &link->destination->address);
@@ -129,7 +129,7 @@ static void overdue_delete_enforce(const struct amqp_link *link) {
 // A link whose receivers only wait does not tick.
 static void on_tick(struct rt_timer *timer) {
     struct amqp_link *link = rt_container_of(timer, struct amqp_link, tick);
-    amqp_requests_give_up(link, AMQP_LINK_PATIENCE_MS, AMQP_QUEUE_FAILED);
+    amqp_requests_give_up(link, AMQP_LINK_TIMEOUT_MS, AMQP_QUEUE_FAILED);
     if (link->state != AMQP_LINK_ATTACHED) overdue_delete_enforce(link);
     if (link->state == AMQP_LINK_ATTACHED && !link->flushes && !rt_list_is_empty(&link->settled))
         amqp_settlements_flush(link, (struct amqp_completion){0});

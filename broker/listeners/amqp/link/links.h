@@ -12,7 +12,7 @@
 #include "broker/listeners/amqp/core/server.h"
 
 // A request fails after this time, unless a memory queue delays it because it is full.
-enum { AMQP_LINK_PATIENCE_MS = 30000 };
+enum { AMQP_LINK_TIMEOUT_MS = 30000 };
 
 // Where a queue runs, by its record. It is copied when a link opens.
 struct amqp_destination {
@@ -51,7 +51,7 @@ struct amqp_letter {
 void amqp_link_publish_letter(struct amqp_server *server, const struct amqp_destination *queue,
                               const struct amqp_message *message, struct amqp_letter letter,
                               struct amqp_completion completion);
-// Sends DECLARE, PURGE, DELETE or FIGURES, and reads only `kind` and `deletion`. After any answer
+// Sends DECLARE, PURGE, DELETE or STATS, and reads only `kind` and `deletion`. After any answer
 // but the two above the queue runs, and its topic exists.
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,
                    const struct amqp_queue_request *request, struct amqp_completion completion);

@@ -8,29 +8,29 @@ void amqp_pipe_open(struct amqp_pipe *pipe, struct amqp_carrier *carrier,
     pipe->carrier = carrier;
     pipe->id = ++carrier->last_id;
     HASH_ADD(hh, carrier->pipes, id, sizeof(pipe->id), pipe);
-    const struct amqp_parcel parcel = {AMQP_PARCEL_ATTACH, pipe->id, .destination = destination};
-    carrier->send(carrier, &parcel);
+    const struct amqp_packet packet = {AMQP_PACKET_ATTACH, pipe->id, .destination = destination};
+    carrier->send(carrier, &packet);
 }
 
 void amqp_pipe_send(const struct amqp_pipe *pipe, const struct amqp_queue_request *request) {
-    const struct amqp_parcel parcel = {AMQP_PARCEL_REQUEST, pipe->id, .request = *request};
-    pipe->carrier->send(pipe->carrier, &parcel);
+    const struct amqp_packet packet = {AMQP_PACKET_REQUEST, pipe->id, .request = *request};
+    pipe->carrier->send(pipe->carrier, &packet);
 }
 
 void amqp_pipe_close(struct amqp_pipe *pipe, bool may_return) {
-    const struct amqp_parcel parcel = {AMQP_PARCEL_DETACH, pipe->id, .may_return = may_return};
+    const struct amqp_packet packet = {AMQP_PACKET_DETACH, pipe->id, .may_return = may_return};
     struct amqp_carrier *carrier = pipe->carrier;
     if (!carrier) return;
     HASH_DEL(carrier->pipes, pipe);
     pipe->carrier = NULL;
-    carrier->send(carrier, &parcel);
+    carrier->send(carrier, &packet);
 }
 
-void amqp_carrier_receive(struct amqp_carrier *carrier, const struct amqp_parcel *parcel) {
+void amqp_carrier_receive(struct amqp_carrier *carrier, const struct amqp_packet *packet) {
     struct amqp_pipe *pipe;
-    assert(parcel->kind == AMQP_PARCEL_EVENT);
-    HASH_FIND(hh, carrier->pipes, &parcel->pipe, sizeof(parcel->pipe), pipe);
-    if (pipe) pipe->on_event(pipe, &parcel->event);
+    assert(packet->kind == AMQP_PACKET_EVENT);
+    HASH_FIND(hh, carrier->pipes, &packet->pipe, sizeof(packet->pipe), pipe);
+    if (pipe) pipe->on_event(pipe, &packet->event);
 }
 
 void amqp_carrier_break(struct amqp_carrier *carrier) {

@@ -6,7 +6,7 @@
 struct amqp_post {
     struct amqp_carrier carrier;
     struct amqp_server *own, *other;
-    struct amqp_parcels out;
+    struct amqp_packets out;
     struct rt_flush flush;
     struct queue_end *ends;  // of the other loop's pipes; uthash by the pipe's id
 };
@@ -25,34 +25,34 @@ struct batch {
     struct rt_task task;
     struct amqp_server *to;
     unsigned from;
-    struct amqp_parcels parcels;
+    struct amqp_packets packets;
 };
 
-static void post_send(struct amqp_carrier *carrier, const struct amqp_parcel *parcel) {
+static void post_send(struct amqp_carrier *carrier, const struct amqp_packet *packet) {
     struct amqp_post *post = rt_container_of(carrier, struct amqp_post, carrier);
     if (post->own->links->is_stopped) return;
     if (!post->out.first) rt_flush_later(post->own->loop, &post->flush);
-    amqp_parcels_push(&post->out, parcel);
+    amqp_packets_push(&post->out, packet);
 }
 
 // THE QUEUE'S END
 
 static void on_queue_event(void *context, const struct amqp_queue_event *event) {
     struct queue_end *end = context;
-    const struct amqp_parcel parcel = {AMQP_PARCEL_EVENT, end->pipe, .event = *event};
+    const struct amqp_packet packet = {AMQP_PACKET_EVENT, end->pipe, .event = *event};
     end->is_attached |= event->kind == AMQP_EVENT_ATTACHED;
-    post_send(&end->post->carrier, &parcel);
+    post_send(&end->post->carrier, &packet);
 }
 
-static void end_attach(struct amqp_post *post, const struct amqp_parcel *parcel) {
+static void end_attach(struct amqp_post *post, const struct amqp_packet *packet) {
     struct amqp_server *server = post->own;
     struct queue_end *end = RT_NEW(struct queue_end);
-    end->pipe = parcel->pipe;
+    end->pipe = packet->pipe;
     end->post = post;
-    end->host = amqp_destination_is_reply_box(parcel->destination) ? server->links->reply_host
+    end->host = amqp_destination_is_reply_box(packet->destination) ? server->links->reply_host
                                                                    : server->queue_host;
     HASH_ADD(hh, post->ends, pipe, sizeof(end->pipe), end);
-    end->attachment = end->host->attach(server, &parcel->destination->address, on_queue_event, end);
+    end->attachment = end->host->attach(server, &packet->destination->address, on_queue_event, end);
 }
 
 static void end_detach(struct amqp_post *post, struct queue_end *end, bool may_return) {
@@ -63,23 +63,23 @@ static void end_detach(struct amqp_post *post, struct queue_end *end, bool may_r
 
 // BATCHES
 
-static void parcel_receive(struct amqp_post *post, const struct amqp_parcel *parcel) {
+static void packet_receive(struct amqp_post *post, const struct amqp_packet *packet) {
     struct queue_end *end;
-    if (parcel->kind == AMQP_PARCEL_EVENT) return amqp_carrier_receive(&post->carrier, parcel);
-    if (parcel->kind == AMQP_PARCEL_ATTACH) return end_attach(post, parcel);
-    HASH_FIND(hh, post->ends, &parcel->pipe, sizeof(parcel->pipe), end);
+    if (packet->kind == AMQP_PACKET_EVENT) return amqp_carrier_receive(&post->carrier, packet);
+    if (packet->kind == AMQP_PACKET_ATTACH) return end_attach(post, packet);
+    HASH_FIND(hh, post->ends, &packet->pipe, sizeof(packet->pipe), end);
     assert(end);
-    if (parcel->kind == AMQP_PARCEL_DETACH) return end_detach(post, end, parcel->may_return);
+    if (packet->kind == AMQP_PACKET_DETACH) return end_detach(post, end, packet->may_return);
     // Only a faulty stream from another broker has a request before ATTACHED.
-    if (end->is_attached) end->host->request(end->attachment, &parcel->request);
+    if (end->is_attached) end->host->request(end->attachment, &packet->request);
 }
 
 static void batch_receive(struct rt_task *task) {
     struct batch *batch = rt_container_of(task, struct batch, task);
     const struct amqp_links *links = batch->to->links;
-    for (; batch->parcels.first; amqp_parcels_pop(&batch->parcels)) {
+    for (; batch->packets.first; amqp_packets_pop(&batch->packets)) {
         if (!links->is_stopped)
-            parcel_receive(&links->posts[batch->from], amqp_parcels_at(&batch->parcels, 0));
+            packet_receive(&links->posts[batch->from], amqp_packets_at(&batch->packets, 0));
     }
     rt_free(batch);
 }
@@ -88,8 +88,8 @@ static void batch_post(struct rt_flush *flush) {
     struct amqp_post *post = rt_container_of(flush, struct amqp_post, flush);
     struct batch *batch = rt_alloc(sizeof(*batch));
     *batch =
-        (struct batch){.to = post->other, .from = post->own->service->index, .parcels = post->out};
-    post->out = (struct amqp_parcels){0};
+        (struct batch){.to = post->other, .from = post->own->service->index, .packets = post->out};
+    post->out = (struct amqp_packets){0};
     rt_task_init(&batch->task, batch_receive, "amqp.link_batch");
     rt_post(post->other->loop, &batch->task);
 }
@@ -123,6 +123,6 @@ void amqp_posts_stop(struct amqp_links *links) {
         assert(!post->carrier.pipes);
         while (post->ends) end_detach(post, post->ends, true);
         rt_flush_forget(links->server->loop, &post->flush);
-        amqp_parcels_clear(&post->out);
+        amqp_packets_clear(&post->out);
     }
 }

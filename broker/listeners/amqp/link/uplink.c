@@ -61,9 +61,9 @@ static void call_abandon(struct broker_stream_client *stream, struct broker_remo
 
 // SENDING
 
-static void parcel_send(struct amqp_carrier *carrier, const struct amqp_parcel *parcel) {
+static void packet_send(struct amqp_carrier *carrier, const struct amqp_packet *packet) {
     struct amqp_uplink *uplink = rt_container_of(carrier, struct amqp_uplink, carrier);
-    amqp_parcels_push(&uplink->out.waiting, parcel);
+    amqp_packets_push(&uplink->out.waiting, packet);
     broker_stream_client_wake(&uplink->stream);
 }
 
@@ -75,12 +75,12 @@ static bool has_output(struct broker_stream_client *stream) {
 
 static bool piece_receive(struct amqp_uplink *uplink, struct rt_bytes piece) {
     struct rt_slab_pool *pool = rt_loop_slabs(uplink->links->server->loop);
-    struct amqp_parcels parcels = {0};
-    bool is_valid = amqp_decoder_feed(&uplink->in, pool, piece, &parcels);
-    for (; parcels.first; amqp_parcels_pop(&parcels)) {
-        const struct amqp_parcel *parcel = amqp_parcels_at(&parcels, 0);
-        is_valid &= parcel->kind == AMQP_PARCEL_EVENT;
-        if (is_valid) amqp_carrier_receive(&uplink->carrier, parcel);
+    struct amqp_packets packets = {0};
+    bool is_valid = amqp_decoder_feed(&uplink->in, pool, piece, &packets);
+    for (; packets.first; amqp_packets_pop(&packets)) {
+        const struct amqp_packet *packet = amqp_packets_at(&packets, 0);
+        is_valid &= packet->kind == AMQP_PACKET_EVENT;
+        if (is_valid) amqp_carrier_receive(&uplink->carrier, packet);
     }
     return is_valid;
 }
@@ -106,7 +106,7 @@ struct amqp_carrier *amqp_uplink_carrier(struct amqp_links *links, struct rt_byt
     HASH_FIND(hh, links->uplinks, broker.data, broker.size, uplink);
     if (uplink) return &uplink->carrier;
     uplink = RT_NEW(struct amqp_uplink);
-    uplink->carrier.send = parcel_send;
+    uplink->carrier.send = packet_send;
     uplink->links = links;
     uplink->id = rt_random_u64(&links->random);
     rt_buf_append(&uplink->broker, broker);

@@ -8,9 +8,9 @@
 enum {
     VERSION = 1,
     SIZE_BYTES = 4,
-    PARCEL_SIZE_MAX = 1 << 30,
-    FIGURES = sizeof(struct amqp_queue_figures) / sizeof(uint64_t),
-    FIGURES_MAX = 256,  // a later release may append some
+    PACKET_SIZE_MAX = 1 << 30,
+    STATS = sizeof(struct amqp_queue_stats) / sizeof(uint64_t),
+    STATS_MAX = 256,  // a later release may append some
 };
 
 // CALLS
@@ -181,21 +181,21 @@ static void request_read(struct rt_reader *r, struct amqp_queue_request *request
 
 // EVENTS
 
-static void figures_write(struct rt_writer *w, const struct amqp_queue_figures *figures) {
-    uint64_t values[FIGURES];
-    rt_write_varint(w, figures ? FIGURES : 0);
-    if (!figures) return;
-    memcpy(values, figures, sizeof(values));
-    for (size_t i = 0; i < FIGURES; i++) rt_write_varint(w, values[i]);
+static void stats_write(struct rt_writer *w, const struct amqp_queue_stats *stats) {
+    uint64_t values[STATS];
+    rt_write_varint(w, stats ? STATS : 0);
+    if (!stats) return;
+    memcpy(values, stats, sizeof(values));
+    for (size_t i = 0; i < STATS; i++) rt_write_varint(w, values[i]);
 }
 
 // Returns false if there are none.
-static bool figures_read(struct rt_reader *r, struct amqp_queue_figures *figures) {
-    size_t count = bounded_read(r, FIGURES_MAX);
+static bool stats_read(struct rt_reader *r, struct amqp_queue_stats *stats) {
+    size_t count = bounded_read(r, STATS_MAX);
     if (!count) return false;
-    uint64_t values[FIGURES_MAX] = {0};
+    uint64_t values[STATS_MAX] = {0};
     for (size_t i = 0; i < count; i++) values[i] = rt_read_varint(r);
-    memcpy(figures, values, sizeof(*figures));
+    memcpy(stats, values, sizeof(*stats));
     return true;
 }
 
@@ -206,7 +206,7 @@ static void event_write(struct rt_writer *w, const struct amqp_queue_event *even
     rt_write_be64(w, event->consumer);
     rt_write_varint(w, event->messages);
     rt_write_varint(w, event->consumers);
-    figures_write(w, event->figures);
+    stats_write(w, event->stats);
     if (event->kind == AMQP_EVENT_PLACED) id_write(w, event->delivery.id);
     if (event->kind != AMQP_EVENT_DELIVERY) return;
     id_write(w, event->delivery.id);
@@ -216,14 +216,14 @@ static void event_write(struct rt_writer *w, const struct amqp_queue_event *even
 }
 
 static void event_read(struct rt_reader *r, struct amqp_queue_event *event,
-                       struct amqp_queue_figures *figures) {
+                       struct amqp_queue_stats *stats) {
     *event = (struct amqp_queue_event){.kind = bounded_read(r, AMQP_EVENT_KIND_COUNT - 1)};
     event->result = bounded_read(r, AMQP_QUEUE_RESULT_COUNT - 1);
     event->serial = rt_read_varint(r);
     event->consumer = rt_read_be64(r);
     event->messages = bounded_read(r, UINT32_MAX);
     event->consumers = bounded_read(r, UINT32_MAX);
-    if (figures_read(r, figures)) event->figures = figures;
+    if (stats_read(r, stats)) event->stats = stats;
     if (event->kind == AMQP_EVENT_PLACED) id_read(r, &event->delivery.id);
     if (event->kind != AMQP_EVENT_DELIVERY) return;
     id_read(r, &event->delivery.id);
@@ -237,30 +237,30 @@ static void event_read(struct rt_reader *r, struct amqp_queue_event *event,
 // The copies of a fan-out follow each other, so their message travels once.
 static void message_write(struct amqp_encoder *encoder, struct rt_writer *w,
                           const struct amqp_message *message) {
-    const struct amqp_parcel *next = amqp_parcels_at(&encoder->waiting, 1);
+    const struct amqp_packet *next = amqp_packets_at(&encoder->waiting, 1);
     bool is_known = encoder->is_message_kept;
-    encoder->is_message_kept = next && amqp_parcel_message(next) == message;
+    encoder->is_message_kept = next && amqp_packet_message(next) == message;
     rt_write_u8(w, encoder->is_message_kept);
     if (is_known) return;
     amqp_message_write_head(w, message);
     encoder->body = rt_slice_hold(message->body);
 }
 
-static void parcel_encode_next(struct amqp_encoder *encoder) {
-    const struct amqp_parcel *parcel = amqp_parcels_at(&encoder->waiting, 0);
-    const struct amqp_message *message = amqp_parcel_message(parcel);
+static void packet_encode_next(struct amqp_encoder *encoder) {
+    const struct amqp_packet *packet = amqp_packets_at(&encoder->waiting, 0);
+    const struct amqp_message *message = amqp_packet_message(packet);
     struct rt_writer w = rt_writer_into(&encoder->head);
     rt_write_be32(&w, 0);
-    rt_write_varint(&w, parcel->kind);
-    rt_write_varint(&w, parcel->pipe);
-    if (parcel->kind == AMQP_PARCEL_ATTACH) destination_write(&w, parcel->destination);
-    if (parcel->kind == AMQP_PARCEL_REQUEST) request_write(&w, &parcel->request);
-    if (parcel->kind == AMQP_PARCEL_DETACH) rt_write_u8(&w, parcel->may_return);
-    if (parcel->kind == AMQP_PARCEL_EVENT) event_write(&w, &parcel->event);
+    rt_write_varint(&w, packet->kind);
+    rt_write_varint(&w, packet->pipe);
+    if (packet->kind == AMQP_PACKET_ATTACH) destination_write(&w, packet->destination);
+    if (packet->kind == AMQP_PACKET_REQUEST) request_write(&w, &packet->request);
+    if (packet->kind == AMQP_PACKET_DETACH) rt_write_u8(&w, packet->may_return);
+    if (packet->kind == AMQP_PACKET_EVENT) event_write(&w, &packet->event);
     if (message) message_write(encoder, &w, message);
     struct rt_writer size = rt_writer_over(encoder->head.data, SIZE_BYTES);
     rt_write_be32(&size, (uint32_t)(encoder->head.size - SIZE_BYTES + encoder->body.size));
-    amqp_parcels_pop(&encoder->waiting);
+    amqp_packets_pop(&encoder->waiting);
 }
 
 // Appends bytes until the buffer has the size `end`. Returns how many.
@@ -278,7 +278,7 @@ bool amqp_encoder_is_empty(const struct amqp_encoder *encoder) {
 void amqp_encoder_take(struct amqp_encoder *encoder, size_t size_max, struct rt_buf *piece) {
     size_t end = piece->size + size_max;
     while (piece->size < end && !amqp_encoder_is_empty(encoder)) {
-        if (!encoder->head.size) parcel_encode_next(encoder);
+        if (!encoder->head.size) packet_encode_next(encoder);
         struct rt_bytes head = rt_buf_bytes(&encoder->head), body = rt_slice_bytes(encoder->body);
         encoder->taken += fill(piece, end, rt_bytes_skip(head, encoder->taken));
         if (encoder->taken < head.size) return;
@@ -291,7 +291,7 @@ void amqp_encoder_take(struct amqp_encoder *encoder, size_t size_max, struct rt_
 }
 
 void amqp_encoder_fini(struct amqp_encoder *encoder) {
-    amqp_parcels_clear(&encoder->waiting);
+    amqp_packets_clear(&encoder->waiting);
     rt_buf_fini(&encoder->head);
     rt_slice_drop(&encoder->body);
 }
@@ -301,7 +301,7 @@ void amqp_encoder_fini(struct amqp_encoder *encoder) {
 struct decoding {
     struct amqp_decoder *decoder;
     struct rt_slab_pool *pool;
-    struct amqp_parcels *parcels;
+    struct amqp_packets *packets;
 };
 
 // Gives the caller a reference.
@@ -315,37 +315,37 @@ static const struct amqp_message *message_read(const struct decoding *decoding,
     return message;
 }
 
-static bool parcel_decode(void *context, struct rt_bytes bytes) {
+static bool packet_decode(void *context, struct rt_bytes bytes) {
     const struct decoding *decoding = context;
     struct rt_reader r = rt_reader_over(bytes);
     struct amqp_destination destination = {0};
-    struct amqp_queue_figures figures;
-    struct amqp_parcel parcel = {.kind = bounded_read(&r, AMQP_PARCEL_KIND_COUNT - 1)};
-    parcel.pipe = rt_read_varint(&r);
-    if (parcel.kind == AMQP_PARCEL_ATTACH) {
+    struct amqp_queue_stats stats;
+    struct amqp_packet packet = {.kind = bounded_read(&r, AMQP_PACKET_KIND_COUNT - 1)};
+    packet.pipe = rt_read_varint(&r);
+    if (packet.kind == AMQP_PACKET_ATTACH) {
         destination_read(&r, &destination);
-        parcel.destination = &destination;
-    } else if (parcel.kind == AMQP_PARCEL_REQUEST) {
-        request_read(&r, &parcel.request);
-        if (parcel.request.kind == AMQP_REQUEST_PUBLISH)
-            parcel.request.publish.message = message_read(decoding, &r);
-    } else if (parcel.kind == AMQP_PARCEL_DETACH) {
-        parcel.may_return = flag_read(&r);
+        packet.destination = &destination;
+    } else if (packet.kind == AMQP_PACKET_REQUEST) {
+        request_read(&r, &packet.request);
+        if (packet.request.kind == AMQP_REQUEST_PUBLISH)
+            packet.request.publish.message = message_read(decoding, &r);
+    } else if (packet.kind == AMQP_PACKET_DETACH) {
+        packet.may_return = flag_read(&r);
     } else {
-        event_read(&r, &parcel.event, &figures);
-        if (parcel.event.kind == AMQP_EVENT_DELIVERY)
-            parcel.event.delivery.message = message_read(decoding, &r);
+        event_read(&r, &packet.event, &stats);
+        if (packet.event.kind == AMQP_EVENT_DELIVERY)
+            packet.event.delivery.message = message_read(decoding, &r);
     }
-    if (rt_reader_done(&r)) amqp_parcels_push(decoding->parcels, &parcel);
-    amqp_message_drop(amqp_parcel_message(&parcel));
+    if (rt_reader_done(&r)) amqp_packets_push(decoding->packets, &packet);
+    amqp_message_drop(amqp_packet_message(&packet));
     return rt_reader_done(&r);
 }
 
 bool amqp_decoder_feed(struct amqp_decoder *decoder, struct rt_slab_pool *pool,
-                       struct rt_bytes piece, struct amqp_parcels *parcels) {
-    struct decoding decoding = {decoder, pool, parcels};
-    return broker_frames_receive(&decoder->partial, piece, PARCEL_SIZE_MAX - SIZE_BYTES,
-                                 parcel_decode, &decoding);
+                       struct rt_bytes piece, struct amqp_packets *packets) {
+    struct decoding decoding = {decoder, pool, packets};
+    return broker_frames_receive(&decoder->partial, piece, PACKET_SIZE_MAX - SIZE_BYTES,
+                                 packet_decode, &decoding);
 }
 
 void amqp_decoder_fini(struct amqp_decoder *decoder) {

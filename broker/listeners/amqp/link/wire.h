@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_LINK_WIRE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_LINK_WIRE_H
 
-#include "broker/listeners/amqp/link/parcels.h"
+#include "broker/listeners/amqp/link/packets.h"
 #include "broker/service/rpc/stream.h"
 
 // CALLS
@@ -14,13 +14,13 @@ bool amqp_stream_call_read(struct rt_bytes bytes, struct broker_stream_call *cal
 
 // ONE DIRECTION OF A STREAM. Zeroed structs are ready for use.
 
-// Parcels are encoded only when their piece is taken, so waiting ones share their messages.
+// Packets are encoded only when their piece is taken, so waiting ones share their messages.
 struct amqp_encoder {
-    struct amqp_parcels waiting;
-    struct rt_buf head;  // of the parcel that is being taken; empty: there is none
+    struct amqp_packets waiting;
+    struct rt_buf head;  // of the packet that is being taken; empty: there is none
     struct rt_slice body;
     size_t taken;          // bytes of head and body
-    bool is_message_kept;  // by the decoder, for the next parcel
+    bool is_message_kept;  // by the decoder, for the next packet
 };
 bool amqp_encoder_is_empty(const struct amqp_encoder *encoder);
 // Appends at most `size_max` bytes to `piece`.
@@ -31,9 +31,9 @@ struct amqp_decoder {
     struct rt_buf partial;
     const struct amqp_message *kept;
 };
-// Appends the parcels that this piece completes. Returns false if the stream is invalid.
+// Appends the packets that this piece completes. Returns false if the stream is invalid.
 bool amqp_decoder_feed(struct amqp_decoder *decoder, struct rt_slab_pool *pool,
-                       struct rt_bytes piece, struct amqp_parcels *parcels);
+                       struct rt_bytes piece, struct amqp_packets *packets);
 void amqp_decoder_fini(struct amqp_decoder *decoder);
 
 #endif

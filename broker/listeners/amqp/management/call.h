@@ -71,7 +71,7 @@ struct amqp_call {
     bool is_of_all_vhosts, accepts_missing_vhosts;
     json_t *rows;
     size_t unfiltered_count;
-    json_t *facts;  // survey.h
+    json_t *facts;  // fanout.h
     const char *node;
     void *state;      // of the present step and its continuations, in the arena
     amqp_step *next;  // runs before the next step of the operation

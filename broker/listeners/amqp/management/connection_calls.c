@@ -1,33 +1,33 @@
 // Lists connections, channels, consumers and brokers, and closes connections.
+#include "broker/listeners/amqp/management/fanout.h"
 #include "broker/listeners/amqp/management/listing.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
-#include "broker/listeners/amqp/management/survey.h"
 #include "broker/listeners/amqp/management/values.h"
 
-static void rows_survey(struct amqp_call *call, const char *about) {
-    amqp_survey_start(call,
-                      (struct amqp_survey){about, .name = amqp_call_argument(call, "connection")});
+static void rows_fanout(struct amqp_call *call, const char *about) {
+    amqp_fanout_start(call,
+                      (struct amqp_fanout){about, .name = amqp_call_argument(call, "connection")});
     call->rows = call->facts;
 }
 
 static void connections_collect(struct amqp_call *call) {
-    rows_survey(call, AMQP_ABOUT_CONNECTIONS);
+    rows_fanout(call, AMQP_ABOUT_CONNECTIONS);
 }
 
 static void channels_collect(struct amqp_call *call) {
-    rows_survey(call, AMQP_ABOUT_CHANNELS);
+    rows_fanout(call, AMQP_ABOUT_CHANNELS);
 }
 
 static void consumers_collect(struct amqp_call *call) {
-    rows_survey(call, AMQP_ABOUT_CONSUMERS);
+    rows_fanout(call, AMQP_ABOUT_CONSUMERS);
 }
 
 static void nodes_collect(struct amqp_call *call) {
     if (!broker_principal_is_superuser(&call->principal) &&
         !(amqp_call_tag_rights(call) & AMQP_RIGHT_MONITOR))
         return amqp_call_refuse(call, 401, "listing the brokers needs the tag monitoring");
-    rows_survey(call, NULL);
+    rows_fanout(call, NULL);
 }
 
 static void channel_pick(struct amqp_call *call) {
@@ -43,8 +43,8 @@ static void connection_close(struct amqp_call *call) {
     const char *name = amqp_call_argument(call, "connection");
     const char *reason = amqp_call_argument(call, "reason");
     if (!name) return amqp_call_refuse(call, 400, "'connection' is missing");
-    amqp_survey_start(
-        call, (struct amqp_survey){AMQP_ABOUT_CLOSING, name,
+    amqp_fanout_start(
+        call, (struct amqp_fanout){AMQP_ABOUT_CLOSING, name,
                                    .reason = reason ? reason : "Closed via management plugin"});
 }
 

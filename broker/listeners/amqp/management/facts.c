@@ -70,10 +70,10 @@ json_t *amqp_queue_id_json(uint64_t id) {
 }
 
 static void on_queue(void *owner, const struct amqp_queue_address *queue,
-                     const struct amqp_queue_figures *figures) {
+                     const struct amqp_queue_stats *stats) {
     struct page *page = owner;
     if (!vhost_enter(page, queue->space) || !row_begin(page, queue->name)) return;
-    json_t *row = amqp_meters_queue_json(page->server, queue, figures);
+    json_t *row = amqp_meters_queue_json(page->server, queue, stats);
     json_object_set_new(row, "id", amqp_queue_id_json(queue->id));
     row_end(page, row);
 }

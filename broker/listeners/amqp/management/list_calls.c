@@ -1,10 +1,10 @@
 // Lists exchanges, bindings and policies, and exports definitions.
+#include "broker/listeners/amqp/management/fanout.h"
 #include "broker/listeners/amqp/management/listing.h"
 #include "broker/listeners/amqp/management/meters.h"
 #include "broker/listeners/amqp/management/objects.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
-#include "broker/listeners/amqp/management/survey.h"
 
 // EXCHANGES
 
@@ -43,13 +43,13 @@ static void exchange_facts_take(struct amqp_call *call) {
     }
     json_array_foreach(call->facts, i, item) {
         json_t *row = json_object_get(rows_by_key, exchange_key(call, item));
-        if (row) amqp_figures_add(row, item);
+        if (row) amqp_stats_add(row, item);
     }
 }
 
 static void exchanges_count(struct amqp_call *call) {
     if (amqp_call_flag(call, "disable_stats")) return;
-    amqp_survey_start(call, (struct amqp_survey){AMQP_ABOUT_EXCHANGES, .accepts_gaps = true});
+    amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_EXCHANGES, .accepts_gaps = true});
     call->next = exchange_facts_take;
 }
 

@@ -1,10 +1,10 @@
 #include "broker/listeners/amqp/management/management.h"
 
 #include "broker/config/config.h"
+#include "broker/listeners/amqp/management/fanout.h"
 #include "broker/listeners/amqp/management/meters.h"
 #include "broker/listeners/amqp/management/port.h"
 #include "broker/listeners/amqp/management/routes.h"
-#include "broker/listeners/amqp/management/survey.h"
 #include "broker/service/operator_call.h"
 
 // Only the first loop has one.
@@ -70,7 +70,7 @@ rt_err amqp_management_check(const struct broker_config *config,
 
 void amqp_management_open(struct amqp_server *server) {
     amqp_meters_open(server);
-    amqp_survey_serve(server);
+    amqp_fanout_serve(server);
 }
 
 rt_err amqp_management_listen(struct amqp_server *server, struct broker_address *address,

@@ -9,7 +9,7 @@
 #include "runtime/random.h"
 #include "runtime/utf8.h"
 
-struct figure {
+struct statistic {
     // In JSON; NULL: it is not there. Only a total has details, which hold its rate.
     const char *member, *details;
     const char *metric, *help;  // NULL: none
@@ -36,9 +36,9 @@ enum {
     REDELIVERED,
     ACKED,
     DIED,
-    QUEUE_FIGURES
+    QUEUE_STATS
 };
-static const struct figure queue_figures[QUEUE_FIGURES] = {
+static const struct statistic queue_stats[QUEUE_STATS] = {
     [MESSAGES] = {LEVEL("messages"), NULL, NULL},
     [READY] = {LEVEL("messages_ready"), "geminga_amqp_queue_messages_ready",
                "Messages that wait for a consumer."},
@@ -69,8 +69,8 @@ static const struct figure queue_figures[QUEUE_FIGURES] = {
               "Messages that were rejected, have expired or have exceeded a limit."},
 };
 
-enum { ARRIVED, ROUTED, UNROUTABLE, EXCHANGE_FIGURES };
-static const struct figure exchange_figures[EXCHANGE_FIGURES] = {
+enum { ARRIVED, ROUTED, UNROUTABLE, EXCHANGE_STATS };
+static const struct statistic exchange_stats[EXCHANGE_STATS] = {
     [ARRIVED] = {TOTAL("publish_in"), "geminga_amqp_exchange_published_total",
                  "Messages that were published to the exchange."},
     [ROUTED] = {TOTAL("publish_out"), NULL, NULL},
@@ -78,12 +78,12 @@ static const struct figure exchange_figures[EXCHANGE_FIGURES] = {
                     "Messages of the exchange that matched no queue."},
 };
 
-// The figures of a queue or an exchange at one time.
+// The statistics of a queue or an exchange at one time.
 struct sample {
-    const struct figure *figures;
+    const struct statistic *stats;
     size_t count;
     struct rt_bytes space, name;
-    uint64_t values[QUEUE_FIGURES];
+    uint64_t values[QUEUE_STATS];
 };
 
 union series {
@@ -94,9 +94,9 @@ union series {
 struct meter {
     UT_hash_handle hh;
     uint64_t key, sampled_ns;
-    uint64_t values[QUEUE_FIGURES];
-    double rates[QUEUE_FIGURES];
-    union series *series;  // one for each figure; NULL: it has no metrics
+    uint64_t values[QUEUE_STATS];
+    double rates[QUEUE_STATS];
+    union series *series;  // one for each statistic; NULL: it has no metrics
     size_t series_count;
 };
 
@@ -110,9 +110,9 @@ struct amqp_meters {
 };
 
 static struct sample queue_sample(const struct amqp_queue_address *address,
-                                  const struct amqp_queue_figures *f) {
-    return (struct sample){queue_figures,
-                           QUEUE_FIGURES,
+                                  const struct amqp_queue_stats *f) {
+    return (struct sample){queue_stats,
+                           QUEUE_STATS,
                            address->space,
                            address->name,
                            {[MESSAGES] = f->ready + f->unacked + f->dead_waiting,
@@ -135,8 +135,8 @@ static struct sample queue_sample(const struct amqp_queue_address *address,
 }
 
 static struct sample exchange_sample(struct rt_bytes space, const struct amqp_exchange *exchange) {
-    return (struct sample){exchange_figures,
-                           EXCHANGE_FIGURES,
+    return (struct sample){exchange_stats,
+                           EXCHANGE_STATS,
                            space,
                            exchange->name,
                            {[ARRIVED] = exchange->published,
@@ -146,7 +146,7 @@ static struct sample exchange_sample(struct rt_bytes space, const struct amqp_ex
 
 static struct meter *meter_find(const struct amqp_meters *meters, const struct sample *sample,
                                 uint64_t *key) {
-    uint64_t scope = rt_siphash(meters->seed, sample->figures == queue_figures, sample->space);
+    uint64_t scope = rt_siphash(meters->seed, sample->stats == queue_stats, sample->space);
     struct meter *meter;
     *key = rt_siphash(meters->seed, scope, sample->name);
     HASH_FIND(hh, meters->table, key, sizeof(*key), meter);
@@ -160,7 +160,7 @@ static void series_register(struct amqp_meters *meters, struct meter *meter,
     const struct amqp_server *server = meters->server;
     struct rt_metrics *metrics = rt_loop_machine(server->loop)->metrics;
     struct rt_buf labels = {0};
-    bool is_queue = sample->figures == queue_figures;
+    bool is_queue = sample->stats == queue_stats;
     if (!is_queue) rt_buf_print(&labels, "loop=\"%u\"", server->service->index);
     rt_metric_label(&labels, "namespace", sample->space);
     rt_metric_label(&labels, is_queue ? "queue" : "exchange",
@@ -169,12 +169,12 @@ static void series_register(struct amqp_meters *meters, struct meter *meter,
     meter->series = rt_alloc_zero(sample->count, sizeof(*meter->series));
     meter->series_count = sample->count;
     for (size_t i = 0; i < sample->count; i++) {
-        const struct figure *figure = &sample->figures[i];
-        if (figure->metric && figure->details)
-            rt_counter_register(&meter->series[i].counter, metrics, figure->metric, figure->help,
-                                (const char *)labels.data);
-        else if (figure->metric)
-            rt_gauge_register(&meter->series[i].gauge, metrics, figure->metric, figure->help,
+        const struct statistic *statistic = &sample->stats[i];
+        if (statistic->metric && statistic->details)
+            rt_counter_register(&meter->series[i].counter, metrics, statistic->metric,
+                                statistic->help, (const char *)labels.data);
+        else if (statistic->metric)
+            rt_gauge_register(&meter->series[i].gauge, metrics, statistic->metric, statistic->help,
                               (const char *)labels.data);
     }
     rt_buf_fini(&labels);
@@ -199,7 +199,7 @@ static void sample_take(struct amqp_meters *meters, const struct sample *sample,
         uint64_t more = value < meter->values[i] ? value : value - meter->values[i];
         meter->values[i] = value;
         meter->rates[i] = (double)more * RT_NS_PER_S / (double)(now_ns - meters->sampled_ns);
-        if (meter->series && sample->figures[i].details)
+        if (meter->series && sample->stats[i].details)
             rt_counter_add(&meter->series[i].counter, more);
         else if (meter->series)
             rt_gauge_set(&meter->series[i].gauge, (int64_t)value);
@@ -208,9 +208,9 @@ static void sample_take(struct amqp_meters *meters, const struct sample *sample,
 
 static void vhost_sample(struct amqp_meters *meters, const struct amqp_vhost *vhost) {
     for (const struct amqp_queue_definition *at = NULL; (at = amqp_queue_next(vhost, at));) {
-        struct amqp_queue_figures figures;
-        if (!amqp_queues_figures(meters->server, at->address.id, &figures)) continue;
-        struct sample sample = queue_sample(&at->address, &figures);
+        struct amqp_queue_stats stats;
+        if (!amqp_queues_stats(meters->server, at->address.id, &stats)) continue;
+        struct sample sample = queue_sample(&at->address, &stats);
         sample.values[SILENCE] = amqp_queues_silence_s(meters->server, at->address.id);
         if (at->terms.is_stream) sample.values[READY] = 0;  // What it keeps is no backlog.
         sample_take(meters, &sample, !at->is_exclusive && !at->is_auto_delete);
@@ -272,11 +272,12 @@ static json_t *sample_json(const struct amqp_meters *meters, const struct sample
     const struct meter *meter = meters ? meter_find(meters, sample, &key) : NULL;
     json_t *levels = json_object(), *totals = json_object();
     for (size_t i = 0; i < sample->count; i++) {
-        const struct figure *figure = &sample->figures[i];
-        if (!figure->member) continue;
-        amqp_member_set_count(figure->details ? totals : levels, figure->member, sample->values[i]);
-        if (figure->details)
-            json_object_set_new(totals, figure->details,
+        const struct statistic *statistic = &sample->stats[i];
+        if (!statistic->member) continue;
+        amqp_member_set_count(statistic->details ? totals : levels, statistic->member,
+                              sample->values[i]);
+        if (statistic->details)
+            json_object_set_new(totals, statistic->details,
                                 json_pack("{s:f}", "rate", meter ? meter->rates[i] : 0.0));
     }
     json_object_set_new(levels, "message_stats", totals);
@@ -285,8 +286,8 @@ static json_t *sample_json(const struct amqp_meters *meters, const struct sample
 
 json_t *amqp_meters_queue_json(const struct amqp_server *server,
                                const struct amqp_queue_address *address,
-                               const struct amqp_queue_figures *figures) {
-    const struct sample sample = queue_sample(address, figures);
+                               const struct amqp_queue_stats *stats) {
+    const struct sample sample = queue_sample(address, stats);
     return sample_json(server->meters, &sample);
 }
 
@@ -296,7 +297,7 @@ json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_by
     return sample_json(server->meters, &sample);
 }
 
-void amqp_figures_add(json_t *sum, json_t *more) {
+void amqp_stats_add(json_t *sum, json_t *more) {
     const char *name;
     json_t *value;
     json_object_foreach(more, name, value) {
@@ -310,7 +311,7 @@ void amqp_figures_add(json_t *sum, json_t *more) {
                                 json_real(json_real_value(former) + json_real_value(value)));
         } else if (json_is_object(value)) {
             if (!former) json_object_set_new(sum, name, json_object());
-            amqp_figures_add(json_object_get(sum, name), value);
+            amqp_stats_add(json_object_get(sum, name), value);
         }
     }
 }

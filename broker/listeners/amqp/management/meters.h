@@ -14,10 +14,10 @@ void amqp_meters_close(struct amqp_server *server);
 // first sample on this loop.
 json_t *amqp_meters_queue_json(const struct amqp_server *server,
                                const struct amqp_queue_address *address,
-                               const struct amqp_queue_figures *figures);
+                               const struct amqp_queue_stats *stats);
 json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
                                   const struct amqp_exchange *exchange);
 // Adds each number in `more`, on all levels, to the same member of `sum`.
-void amqp_figures_add(json_t *sum, json_t *more);
+void amqp_stats_add(json_t *sum, json_t *more);
 
 #endif

@@ -1,10 +1,10 @@
 // Lists, purges and deletes queues.
+#include "broker/listeners/amqp/management/fanout.h"
 #include "broker/listeners/amqp/management/listing.h"
 #include "broker/listeners/amqp/management/meters.h"
 #include "broker/listeners/amqp/management/objects.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
-#include "broker/listeners/amqp/management/survey.h"
 
 // REQUESTS TO A QUEUE
 
@@ -117,8 +117,8 @@ void amqp_step_collect_queues(struct amqp_call *call) {
     }
 }
 
-// COUNTING. A survey finds the queues that run. Each other queue is asked over a link, which starts
-// it, and a second survey finds its broker.
+// COUNTING. A fan-out query finds the queues that run. Each other queue is asked over a link, which
+// starts it, and a second fan-out query finds its broker.
 
 struct idle_queue {
     struct idle_queue *next;
@@ -134,8 +134,8 @@ struct counting {
     bool has_failed;
 };
 
-static void figures_take(json_t *row, json_t *figures) {
-    json_object_update(row, figures);
+static void stats_take(json_t *row, json_t *stats) {
+    json_object_update(row, stats);
     json_object_set_new(row, "state", json_string("running"));
 }
 
@@ -145,14 +145,14 @@ static void facts_take(struct amqp_call *call) {
         json_t *fact = json_array_get(call->facts, i);
         json_t *row =
             json_object_get(counting->rows_by_id, json_string_value(json_object_get(fact, "id")));
-        if (row) figures_take(row, fact);
+        if (row) stats_take(row, fact);
     }
 }
 
-static void survey_start(struct amqp_call *call, amqp_step *next) {
+static void fanout_start(struct amqp_call *call, amqp_step *next) {
     const struct counting *counting = call->state;
-    amqp_survey_start(
-        call, (struct amqp_survey){AMQP_ABOUT_QUEUES, counting->name, .accepts_gaps = true});
+    amqp_fanout_start(
+        call, (struct amqp_fanout){AMQP_ABOUT_QUEUES, counting->name, .accepts_gaps = true});
     call->next = next;
 }
 
@@ -173,27 +173,27 @@ static void counting_end(struct amqp_call *call) {
     call->rows = rows;
 }
 
-static void on_figures(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+static void on_stats(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
     const struct idle_queue *idle = context;
     struct amqp_call *call = idle->scope->call;
     struct counting *counting = call->state;
     (void)cookie;
     if (answer->result == AMQP_QUEUE_DELETED)
         json_object_del(idle->row, "state");
-    else if (answer->result || !answer->figures)
+    else if (answer->result || !answer->stats)
         counting->has_failed = true;
     else
-        figures_take(idle->row,
-                     amqp_call_keep(call, amqp_meters_queue_json(call->server, &idle->address,
-                                                                 answer->figures)));
+        stats_take(idle->row,
+                   amqp_call_keep(
+                       call, amqp_meters_queue_json(call->server, &idle->address, answer->stats)));
     amqp_call_arrive(call);
 }
 
 // A failure takes long, so no further batch follows it.
 static void idle_queues_ask(struct amqp_call *call) {
-    static const struct amqp_queue_request request = {.kind = AMQP_REQUEST_FIGURES};
+    static const struct amqp_queue_request request = {.kind = AMQP_REQUEST_STATS};
     struct counting *counting = call->state;
-    if (!counting->idle || counting->has_failed) return survey_start(call, counting_end);
+    if (!counting->idle || counting->has_failed) return fanout_start(call, counting_end);
     for (size_t i = 0; i < AMQP_CALL_BATCH && counting->idle; i++) {
         struct idle_queue *idle = counting->idle;
         const struct amqp_queue_definition *queue =
@@ -206,7 +206,7 @@ static void idle_queues_ask(struct amqp_call *call) {
         amqp_call_await(call);
         const struct amqp_destination destination = amqp_destination_of(queue);
         amqp_link_ask(call->server, &destination, &request,
-                      (struct amqp_completion){.done = on_figures, .context = idle});
+                      (struct amqp_completion){.done = on_stats, .context = idle});
     }
     call->next = idle_queues_ask;
 }
@@ -257,7 +257,7 @@ static void counting_begin(struct amqp_call *call, const char *name) {
         json_t *row = json_array_get(call->rows, i);
         json_object_set(counting->rows_by_id, json_string_value(json_object_get(row, "id")), row);
     }
-    survey_start(call, idle_queues_find);
+    fanout_start(call, idle_queues_find);
 }
 
 void amqp_step_count_queues(struct amqp_call *call) {
@@ -279,8 +279,8 @@ static void queue_count(struct amqp_call *call) {
 }
 
 static void consumers_add(struct amqp_call *call) {
-    amqp_survey_start(call,
-                      (struct amqp_survey){AMQP_ABOUT_CONSUMERS, amqp_call_argument(call, "name"),
+    amqp_fanout_start(call,
+                      (struct amqp_fanout){AMQP_ABOUT_CONSUMERS, amqp_call_argument(call, "name"),
                                            .rights = AMQP_RIGHT_MONITOR, .accepts_gaps = true});
     json_object_set(json_array_get(call->rows, 0), "consumer_details", call->facts);
 }

@@ -1,10 +1,10 @@
 // Lists and creates vhosts, and gives the overview of the cluster.
+#include "broker/listeners/amqp/management/fanout.h"
 #include "broker/listeners/amqp/management/listing.h"
 #include "broker/listeners/amqp/management/meters.h"
 #include "broker/listeners/amqp/management/objects.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
-#include "broker/listeners/amqp/management/survey.h"
 
 static const char *const summed[] = {"messages",  "messages_ready", "messages_unacknowledged",
                                      "consumers", "message_stats",  NULL};
@@ -14,7 +14,7 @@ static void queue_sum(json_t *totals, const json_t *row) {
     json_t *counts = json_object();
     for (const char *const *name = summed; *name; name++)
         json_object_set(counts, *name, json_object_get(row, *name));
-    amqp_figures_add(totals, counts);
+    amqp_stats_add(totals, counts);
     json_decref(counts);
 }
 
@@ -87,7 +87,7 @@ const struct amqp_operation amqp_put_vhost = {
 // THE OVERVIEW counts the vhosts that the caller may see.
 
 static void connections_count(struct amqp_call *call) {
-    amqp_survey_start(call, (struct amqp_survey){AMQP_ABOUT_TOTALS, .accepts_gaps = true});
+    amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_TOTALS, .accepts_gaps = true});
 }
 
 static json_t *object_totals(const struct amqp_call *call) {
@@ -98,7 +98,7 @@ static json_t *object_totals(const struct amqp_call *call) {
             exchanges++;
     }
     for (size_t i = 0; i < json_array_size(call->facts); i++)
-        amqp_figures_add(totals, json_array_get(call->facts, i));
+        amqp_stats_add(totals, json_array_get(call->facts, i));
     amqp_member_set_count(totals, "exchanges", exchanges);
     amqp_member_set_count(totals, "queues", json_array_size(call->rows));
     return totals;

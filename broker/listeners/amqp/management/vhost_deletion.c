@@ -1,8 +1,8 @@
 // Deletes a vhost: first its stored queues, then its namespace. Every reason to keep the namespace
 // is looked for before a connection is closed or a queue is deleted.
+#include "broker/listeners/amqp/management/fanout.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
-#include "broker/listeners/amqp/management/survey.h"
 #include "runtime/text/comma_list.h"
 
 enum { DELETE_PAUSE_MS = 200, DELETE_TRIES_MAX = 50 };
@@ -47,7 +47,7 @@ static void topics_check(struct amqp_call *call) {
 static void deletion_begin(struct amqp_call *call);
 
 static void connections_close(struct amqp_call *call) {
-    amqp_survey_start(call, (struct amqp_survey){AMQP_ABOUT_CLOSING,
+    amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_CLOSING,
                                                  .reason = "the vhost is being deleted",
                                                  .accepts_gaps = true});
     call->next = deletion_begin;

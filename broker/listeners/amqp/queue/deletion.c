@@ -3,7 +3,7 @@
 #include "broker/listeners/amqp/queue/dead_letters.h"
 #include "broker/listeners/amqp/topology/change.h"
 
-enum { DEAD_LETTERS_PATIENCE_MS = 5000, RETRY_MS = 1000 };
+enum { DEAD_LETTERS_TIMEOUT_MS = 5000, RETRY_MS = 1000 };
 
 struct waiter {
     struct rt_list link;
@@ -15,7 +15,7 @@ struct amqp_deletion {
     struct amqp_queue *queue;
     struct rt_list waiters;
     uint32_t messages;
-    uint64_t dead_total, patience_end_ns;
+    uint64_t dead_total, deadline_ns;
     struct amqp_change change;
     struct amqp_backlog_op noting;
     bool is_noting_end, is_removing_record, if_empty;
@@ -62,7 +62,7 @@ static void deletion_begin(struct amqp_queue *queue) {
     deletion->queue = queue;
     deletion->messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
     deletion->dead_total = queue->taken.unsent_total;
-    deletion->patience_end_ns = amqp_queue_now_ns(queue) + DEAD_LETTERS_PATIENCE_MS * RT_NS_PER_MS;
+    deletion->deadline_ns = amqp_queue_now_ns(queue) + DEAD_LETTERS_TIMEOUT_MS * RT_NS_PER_MS;
     deletion->change.done = on_record_removed;
     rt_list_init(&deletion->waiters);
 }
@@ -151,7 +151,7 @@ void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
     struct amqp_deletion *deletion = queue->deletion;
     if (!deletion || deletion->is_noting_end || deletion->is_removing_record) return;
     if (!amqp_dead_letters_have_reached(queue, deletion->dead_total) &&
-        !amqp_queue_await(queue, deletion->patience_end_ns))
+        !amqp_queue_await(queue, deletion->deadline_ns))
         return;
     if (queue->taken.dead && !deletion->is_requested) {
         if (!queue->postponed_total) amqp_taken_keep_dead(queue);

@@ -186,7 +186,7 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
     if (!is_wanted) return head_leave(queue, &head, now_ms);
 
     if (!head.message || !amqp_head_may_take(queue, &head)) return STEP_READING;
-    if (get && (!queue->consumers.with_room || get->patience_end_ns <= amqp_queue_now_ns(queue)))
+    if (get && (!queue->consumers.with_room || get->deadline_ns <= amqp_queue_now_ns(queue)))
         get_serve(queue, get, &head);
     else
         head_deliver(queue, &head, amqp_queue_consumers_next(queue), NULL);

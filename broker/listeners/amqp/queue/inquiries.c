@@ -5,9 +5,9 @@
 #include "broker/listeners/amqp/queue/dead_letters.h"
 #include "broker/listeners/amqp/queue/deletion.h"
 
-enum { PATIENCE_MS = 1000 };
+enum { TIMEOUT_MS = 1000 };
 // A purge must not begin after its link has given it up: it would remove later publishes.
-enum { PURGE_PATIENCE_MS = AMQP_LINK_PATIENCE_MS - 5 * PATIENCE_MS };
+enum { PURGE_TIMEOUT_MS = AMQP_LINK_TIMEOUT_MS - 5 * TIMEOUT_MS };
 
 void amqp_inquiry_add(struct amqp_attachment *attachment,
                       const struct amqp_queue_request *request) {
@@ -17,7 +17,7 @@ void amqp_inquiry_add(struct amqp_attachment *attachment,
     *inquiry = (struct amqp_inquiry){.queue = queue,
                                      .asker = amqp_asker_of(attachment, request->serial),
                                      .request = *request,
-                                     .patience_end_ns = now_ns + PATIENCE_MS * RT_NS_PER_MS,
+                                     .deadline_ns = now_ns + TIMEOUT_MS * RT_NS_PER_MS,
                                      .dead_total = queue->taken.unsent_total};
     bool is_get = request->kind == AMQP_REQUEST_GET;
     if (is_get) queue->used_ns = now_ns;
@@ -36,22 +36,22 @@ void amqp_inquiry_forget(struct amqp_inquiry *inquiry) {
     rt_free(inquiry);
 }
 
-struct amqp_queue_figures amqp_queue_figures_of(const struct amqp_queue *queue) {
+struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue) {
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
-    struct amqp_queue_figures figures = queue->totals;
-    figures.ready = counts.ready;
-    figures.ready_bytes = counts.ready_bytes;
-    figures.delayed = counts.delayed;
-    figures.unacked = queue->taken.held;
-    figures.unacked_bytes = queue->taken.held_bytes;
-    figures.dead_waiting = queue->taken.dead;
-    if (queue->drops_after_read && figures.ready > queue->terms->length_max) {
-        figures.dead_waiting += figures.ready - queue->terms->length_max;
-        figures.ready = queue->terms->length_max;
+    struct amqp_queue_stats stats = queue->totals;
+    stats.ready = counts.ready;
+    stats.ready_bytes = counts.ready_bytes;
+    stats.delayed = counts.delayed;
+    stats.unacked = queue->taken.held;
+    stats.unacked_bytes = queue->taken.held_bytes;
+    stats.dead_waiting = queue->taken.dead;
+    if (queue->drops_after_read && stats.ready > queue->terms->length_max) {
+        stats.dead_waiting += stats.ready - queue->terms->length_max;
+        stats.ready = queue->terms->length_max;
     }
-    figures.consumers = queue->consumers.count;
-    figures.active_consumer = queue->consumers.sole ? queue->consumers.sole->id : 0;
-    return figures;
+    stats.consumers = queue->consumers.count;
+    stats.active_consumer = queue->consumers.sole ? queue->consumers.sole->id : 0;
+    return stats;
 }
 
 // After an error the queue opens anew, here or elsewhere, and the link repeats the request.
@@ -71,7 +71,7 @@ static void on_stored(struct amqp_backlog_op *op, rt_err err) {
 // A rejected message is acknowledged only when its copies are stored, so the flush waits for them.
 static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
     if (!amqp_dead_letters_have_reached(queue, inquiry->dead_total) &&
-        !amqp_queue_await(queue, inquiry->patience_end_ns))
+        !amqp_queue_await(queue, inquiry->deadline_ns))
         return;
     rt_list_remove(&inquiry->link);
     inquiry->op.done = on_stored;
@@ -79,7 +79,7 @@ static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) 
 }
 
 static void purge_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
-    if (amqp_queue_now_ns(queue) >= inquiry->patience_end_ns + PURGE_PATIENCE_MS * RT_NS_PER_MS)
+    if (amqp_queue_now_ns(queue) >= inquiry->deadline_ns + PURGE_TIMEOUT_MS * RT_NS_PER_MS)
         return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_FAILED});
     if (amqp_queue_is_paused(queue)) return;
     rt_list_remove(&inquiry->link);
@@ -94,7 +94,7 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     bool if_unused = inquiry->request.deletion.if_unused;
     bool if_empty = inquiry->request.deletion.if_empty;
     if ((if_unused || if_empty) && (queue->grace.end_ns || queue->is_purging)) return;
-    if (if_empty && queue->taken.dead && !amqp_queue_await(queue, inquiry->patience_end_ns)) return;
+    if (if_empty && queue->taken.dead && !amqp_queue_await(queue, inquiry->deadline_ns)) return;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     // Alone, if-empty ignores unacknowledged messages, as in RabbitMQ.
     const bool has_unacked = if_unused && queue->taken.held;
@@ -114,11 +114,11 @@ static void counts_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     bool is_declare = inquiry->request.kind == AMQP_REQUEST_DECLARE;
     if (is_declare && queue->deletion) return;
     if (is_declare) amqp_deletion_follow_declare(queue);
-    const struct amqp_queue_figures figures = amqp_queue_figures_of(queue);
+    const struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
     amqp_inquiry_answer(inquiry,
-                        (struct amqp_queue_event){.messages = amqp_count_for_client(figures.ready),
+                        (struct amqp_queue_event){.messages = amqp_count_for_client(stats.ready),
                                                   .consumers = queue->consumers.count,
-                                                  .figures = is_declare ? NULL : &figures});
+                                                  .stats = is_declare ? NULL : &stats});
 }
 
 void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
@@ -131,7 +131,7 @@ void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
             amqp_inquiry_forget(inquiry);
         else if (kind == AMQP_REQUEST_FLUSH)
             flush_serve(queue, inquiry);
-        else if (!is_calm && !amqp_queue_await(queue, inquiry->patience_end_ns))
+        else if (!is_calm && !amqp_queue_await(queue, inquiry->deadline_ns))
             continue;
         else if (kind == AMQP_REQUEST_PURGE)
             purge_serve(queue, inquiry);

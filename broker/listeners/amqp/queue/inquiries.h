@@ -1,5 +1,5 @@
 // Requests whose answers depend on the messages of the queue: GET, FLUSH, DECLARE, PURGE, DELETE
-// and FIGURES. RabbitMQ delivers, expires and drops messages before it looks at the next request.
+// and STATS. RabbitMQ delivers, expires and drops messages before it looks at the next request.
 // Here that may need reads, so an inquiry waits until the queue is calm, but only for a limited
 // time.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_INQUIRIES_H
@@ -12,7 +12,7 @@ struct amqp_inquiry {
     struct amqp_queue *queue;
     struct amqp_asker asker;
     struct amqp_queue_request request;
-    uint64_t patience_end_ns;
+    uint64_t deadline_ns;
     uint64_t dead_total;  // of the queue at the request
     uint64_t purged;      // requeued messages
     struct amqp_backlog_op op;
@@ -27,6 +27,6 @@ void amqp_inquiry_forget(struct amqp_inquiry *inquiry);
 void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm);
 void amqp_inquiries_fini(struct amqp_queue *queue);
 
-struct amqp_queue_figures amqp_queue_figures_of(const struct amqp_queue *queue);
+struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue);
 
 #endif

@@ -73,7 +73,7 @@ struct amqp_queue {
     uint64_t alarm_ns;
     struct rt_list newcomers, attachments;  // before and after ATTACHED
     uint64_t last_number;                   // orders attachments, turns of consumers and requeues
-    struct amqp_queue_figures totals;
+    struct amqp_queue_stats totals;
     struct rt_account_wait turn_wait, memory_wait;
     size_t charged_bytes[AMQP_POOLS];  // for its taken messages
     uint64_t rest_end_ns;  // Until then the head is not read again, unless a client wants it.

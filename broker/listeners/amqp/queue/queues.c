@@ -93,7 +93,7 @@ static const struct handler {
     [AMQP_REQUEST_DECLARE] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_PURGE] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_DELETE] = {.of_queue = amqp_inquiry_add},
-    [AMQP_REQUEST_FIGURES] = {.of_queue = amqp_inquiry_add},
+    [AMQP_REQUEST_STATS] = {.of_queue = amqp_inquiry_add},
     [AMQP_REQUEST_CLAIM] = {.of_consumer = on_claim},
     [AMQP_REQUEST_CLAIMED] = {.of_queue = on_claimed},
 };
@@ -115,7 +115,7 @@ static void host_request(struct amqp_attachment *attachment,
     assert(request->kind < AMQP_REQUEST_KIND_COUNT);
     if (!queue || queue->state != AMQP_STATE_OPEN) return;
     amqp_queue_wake(queue);
-    if (!queue->has_had_client && request->kind != AMQP_REQUEST_FIGURES) {
+    if (!queue->has_had_client && request->kind != AMQP_REQUEST_STATS) {
         queue->has_had_client = true;
         if (queue->backlog->kind->note_client) queue->backlog->kind->note_client(queue->backlog);
     }
@@ -239,8 +239,8 @@ uint64_t amqp_queues_visit(struct amqp_server *server, uint64_t number, amqp_que
     struct amqp_queue *queue;
     HASH_FIND(number_hh, server->queues->by_number, &number, sizeof(number), queue);
     if (queue && queue->state == AMQP_STATE_OPEN) {
-        const struct amqp_queue_figures figures = amqp_queue_figures_of(queue);
-        visit(context, &queue->definition->address, &figures);
+        const struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
+        visit(context, &queue->definition->address, &stats);
     }
     if (!queue) queue = server->queues->by_number;
     while (queue && queue->number <= number) queue = queue->number_hh.next;
@@ -258,10 +258,9 @@ uint64_t amqp_queues_silence_s(struct amqp_server *server, uint64_t id) {
     return (now_ns - since_ns) / RT_NS_PER_S;
 }
 
-bool amqp_queues_figures(struct amqp_server *server, uint64_t id,
-                         struct amqp_queue_figures *figures) {
+bool amqp_queues_stats(struct amqp_server *server, uint64_t id, struct amqp_queue_stats *stats) {
     const struct amqp_queue *queue = queue_find(server, id);
     if (!queue || queue->state != AMQP_STATE_OPEN) return false;
-    *figures = amqp_queue_figures_of(queue);
+    *stats = amqp_queue_stats_of(queue);
     return true;
 }

@@ -17,12 +17,11 @@ void amqp_queues_free(struct amqp_server *server);  // also if they were never o
 // The queues of a loop have rising numbers from 1 on. Reports the queue with this number if it is
 // open, and returns the next number, or 0 at the end. `visit` must not send requests.
 typedef void amqp_queue_visit_fn(void *context, const struct amqp_queue_address *address,
-                                 const struct amqp_queue_figures *figures);
+                                 const struct amqp_queue_stats *stats);
 uint64_t amqp_queues_visit(struct amqp_server *server, uint64_t number, amqp_queue_visit_fn *visit,
                            void *context);
 // False: no queue with this id is open on this loop.
-bool amqp_queues_figures(struct amqp_server *server, uint64_t id,
-                         struct amqp_queue_figures *figures);
+bool amqp_queues_stats(struct amqp_server *server, uint64_t id, struct amqp_queue_stats *stats);
 // Returns the longest time for which a client of the queue has held messages and settled none.
 uint64_t amqp_queues_silence_s(struct amqp_server *server, uint64_t id);
 

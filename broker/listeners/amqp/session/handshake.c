@@ -248,7 +248,7 @@ static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *meth
         return open_refuse(conn, RT_ENOTFOUND);
     broker_net_conn_logged_in(&conn->net);
     broker_principal_charge_stream(&conn->principal, &conn->net.stream);
-    amqp_conn_become(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_PATIENCE_MS);
+    amqp_conn_become(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_TIMEOUT_MS);
     amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights);
 }
 

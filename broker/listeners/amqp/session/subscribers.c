@@ -166,7 +166,7 @@ static void recall_begin(struct amqp_subscriber *subscriber) {
     subscriber->refs++;
     credit_give(subscriber);
     amqp_link_ask(subscriber->channel->conn->server, &queue,
-                  &(struct amqp_queue_request){.kind = AMQP_REQUEST_FIGURES},
+                  &(struct amqp_queue_request){.kind = AMQP_REQUEST_STATS},
                   (struct amqp_completion){.done = on_recalled, .context = subscriber});
 }
 

@@ -4,7 +4,7 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/service/rpc/remote.h"
 
-enum { PATIENCE_MS = 1000 };
+enum { TIMEOUT_MS = 1000 };
 
 struct sync_call {
     struct rt_list link;
@@ -24,7 +24,7 @@ static void call_free(struct sync_call *call) {
 }
 
 static void round_end(struct amqp_keeper *keeper) {
-    rt_timer_cancel(&keeper->announcing.patience);
+    rt_timer_cancel(&keeper->announcing.timeout);
     keeper->announcing.ended_clock = keeper->announcing.begun_clock;
     amqp_keeper_step_soon(keeper);
 }
@@ -72,12 +72,12 @@ static void on_brokers(struct broker_remote_brokers *query,
     for (size_t i = 0; i < count; i++) {
         if (!brokers[i].is_self) call_start(keeper, brokers[i].name);
     }
-    rt_timer_after(&keeper->announcing.patience, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&keeper->announcing.timeout, TIMEOUT_MS * RT_NS_PER_MS);
     round_check(keeper);
 }
 
-static void on_patience_over(struct rt_timer *timer) {
-    round_end(rt_container_of(timer, struct amqp_keeper, announcing.patience));
+static void on_timeout(struct rt_timer *timer) {
+    round_end(rt_container_of(timer, struct amqp_keeper, announcing.timeout));
 }
 
 void amqp_announcing_init(struct amqp_keeper *keeper) {
@@ -85,7 +85,7 @@ void amqp_announcing_init(struct amqp_keeper *keeper) {
     // All brokers are asked, since one without a port for AMQP may route the messages of MQTT.
     self->brokers = (struct broker_remote_brokers){.done = on_brokers};
     rt_list_init(&self->calls);
-    rt_timer_init(&self->patience, keeper->server->loop, on_patience_over, "amqp.announcing");
+    rt_timer_init(&self->timeout, keeper->server->loop, on_timeout, "amqp.announcing");
 }
 
 void amqp_announcing_run(struct amqp_keeper *keeper) {
@@ -97,7 +97,7 @@ void amqp_announcing_run(struct amqp_keeper *keeper) {
 }
 
 void amqp_announcing_stop(struct amqp_keeper *keeper) {
-    rt_timer_cancel(&keeper->announcing.patience);
+    rt_timer_cancel(&keeper->announcing.timeout);
     rt_list_each_safe (node, &keeper->announcing.calls) {
         broker_remote_call_abandon(&call_of(node)->remote);
         call_free(call_of(node));

@@ -11,9 +11,9 @@
 #include "broker/service/backlogs/removal.h"
 #include "broker/service/queue_names.h"
 
-enum { WRITES_MAX = 256, PLANS_PER_TURN = 256, JOB_WRITES_MAX = 32, PATIENCE_MS = 60000 };
+enum { WRITES_MAX = 256, PLANS_PER_TURN = 256, JOB_WRITES_MAX = 32, TIMEOUT_MS = 60000 };
 // A repeated declare or bind is answered from the model if its sync takes longer.
-enum { REPEAT_PATIENCE_MS = 3000 };
+enum { REPEAT_TIMEOUT_MS = 3000 };
 enum { CHECK_PAUSE_MS = 200 };
 
 static struct amqp_job *job_of(struct rt_list *node) {
@@ -136,8 +136,8 @@ static void job_fail(struct amqp_job *job, rt_err err) {
 
 bool amqp_wait_is_over(const struct amqp_server *server, uint64_t since_ns) {
     uint64_t waited_ms = (rt_loop_now(server->loop) - since_ns) / RT_NS_PER_MS;
-    return waited_ms >= PATIENCE_MS || (waited_ms >= BROKER_METADATA_CHECK_MS &&
-                                        broker_service_lacks_metadata(server->service));
+    return waited_ms >= TIMEOUT_MS || (waited_ms >= BROKER_METADATA_CHECK_MS &&
+                                       broker_service_lacks_metadata(server->service));
 }
 
 static void list_expire(struct amqp_keeper *keeper, struct rt_list *jobs) {
@@ -158,7 +158,7 @@ static void repeats_release(struct amqp_keeper *keeper) {
     rt_list_each_safe (node, &keeper->syncing) {
         struct amqp_job *job = job_of(node);
         uint64_t waited_ns = rt_loop_now(keeper->server->loop) - job->progress.since_ns;
-        if (!job->progress.is_in_force || waited_ns < REPEAT_PATIENCE_MS * RT_NS_PER_MS) continue;
+        if (!job->progress.is_in_force || waited_ns < REPEAT_TIMEOUT_MS * RT_NS_PER_MS) continue;
         job->is_model_trusted = true;
         job_move(job, &keeper->runnable);
     }

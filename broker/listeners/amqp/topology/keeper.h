@@ -66,7 +66,7 @@ struct amqp_keeper {
         struct broker_remote_brokers brokers;
         bool is_listing;
         struct rt_list calls;
-        struct rt_timer patience;
+        struct rt_timer timeout;
     } announcing;
     struct amqp_record_watch *watch;  // NULL: none
     uint64_t walks;                   // how many there were

@@ -20,36 +20,36 @@ static const char *held_key(const char *cluster, const struct amqp_item *policy,
     return (const char *)key->data;
 }
 
-void amqp_held_key_visit(struct broker_definition_lane *lane, const struct amqp_item *policy,
+void amqp_held_key_visit(struct broker_definition_worker *worker, const struct amqp_item *policy,
                          amqp_definition_key_fn *visit) {
     struct rt_buf key = {0};
-    visit(lane, held_key(broker_service_cluster(lane->service), policy, &key));
+    visit(worker, held_key(broker_service_cluster(worker->service), policy, &key));
     rt_buf_fini(&key);
 }
 
-json_t *amqp_held_read(struct broker_definition_lane *lane, const struct amqp_model *model) {
-    const char *own = broker_service_cluster(lane->service);
-    struct rt_bytes rest = rt_bytes_of(lane->key + strlen(AMQP_HELD_PREFIX));
+json_t *amqp_held_read(struct broker_definition_worker *worker, const struct amqp_model *model) {
+    const char *own = broker_service_cluster(worker->service);
+    struct rt_bytes rest = rt_bytes_of(worker->key + strlen(AMQP_HELD_PREFIX));
     if (!rt_bytes_equal(proto_text_take(&rest, '/'), rt_bytes_of(own)))
-        return broker_definition_state(lane, lane->key).exists ? json_object() : NULL;
+        return broker_definition_state(worker, worker->key).exists ? json_object() : NULL;
     (void)proto_text_take(&rest, '/');
     const struct amqp_item *policy =
         rest.size ? amqp_definition_find(model, (const char *)rest.data).item : NULL;
     struct rt_buf key = {0};
-    const bool is_held = policy && strcmp(held_key(own, policy, &key), lane->key) == 0;
+    const bool is_held = policy && strcmp(held_key(own, policy, &key), worker->key) == 0;
     rt_buf_fini(&key);
     return is_held ? json_object() : NULL;
 }
 
 // A cluster that has left the list has no say.
-static bool holds(struct broker_definition_lane *lane, const char *cluster,
+static bool holds(struct broker_definition_worker *worker, const char *cluster,
                   const struct amqp_policy_item *policy) {
     struct rt_buf key = {0};
-    if (!policy || (!rt_json_has_text(lane->clusters, cluster) &&
-                    strcmp(cluster, broker_service_cluster(lane->service)) != 0))
+    if (!policy || (!rt_json_has_text(worker->clusters, cluster) &&
+                    strcmp(cluster, broker_service_cluster(worker->service)) != 0))
         return true;
     const bool exists =
-        broker_definition_state(lane, held_key(cluster, &policy->item, &key)).exists;
+        broker_definition_state(worker, held_key(cluster, &policy->item, &key)).exists;
     rt_buf_fini(&key);
     return exists;
 }
@@ -72,41 +72,41 @@ static bool removes_more(const struct amqp_queue_terms *terms,
            terms->expires_ms < former->expires_ms || terms->delivery_limit < former->delivery_limit;
 }
 
-static struct broker_definition_state queue_state(struct broker_definition_lane *lane,
+static struct broker_definition_state queue_state(struct broker_definition_worker *worker,
                                                   struct rt_bytes name, uint64_t id) {
     const struct amqp_record record = {.kind = AMQP_RECORD_QUEUE, .name = name, .id = id};
     struct rt_buf key = {0};
     const struct broker_definition_state state =
-        broker_definition_state(lane, amqp_definition_key(&record, &key));
+        broker_definition_state(worker, amqp_definition_key(&record, &key));
     rt_buf_fini(&key);
     return state;
 }
 
 // ARRIVALS
 
-static const struct amqp_queue_item *harmed_find(struct broker_definition_lane *lane,
+static const struct amqp_queue_item *harmed_find(struct broker_definition_worker *worker,
                                                  const struct amqp_model *model,
                                                  const struct amqp_policy_item *policy) {
     for (const struct amqp_queue_item *at = model->queues; at; at = at->by_name.next) {
         const struct amqp_queue_terms terms = amqp_policies_preview(model, at, policy);
         if (!removes_more(&terms, &at->queue.terms)) continue;
-        const char *source = queue_state(lane, at->queue.address.name, at->end->id).source;
-        if (!source || !holds(lane, source, policy)) return at;
+        const char *source = queue_state(worker, at->queue.address.name, at->end->id).source;
+        if (!source || !holds(worker, source, policy)) return at;
     }
     return NULL;
 }
 
-static rt_err policy_check(struct broker_definition_lane *lane, const struct amqp_model *model,
+static rt_err policy_check(struct broker_definition_worker *worker, const struct amqp_model *model,
                            const struct amqp_arrival *arrival, struct rt_why *why) {
     struct amqp_record record;
     struct amqp_policy_item policy = {.item.data = rt_buf_bytes(&arrival->memory)};
-    if (!broker_definition_state(lane, lane->key).is_late ||
+    if (!broker_definition_state(worker, worker->key).is_late ||
         amqp_record_decode(policy.item.data, &record))
         return RT_OK;
     policy.policy = amqp_policy_of(&record);
     policy.pattern = rt_search_new(record.pattern, NULL);
     if (!policy.pattern) return RT_OK;  // the change refuses it
-    const struct amqp_queue_item *harmed = harmed_find(lane, model, &policy);
+    const struct amqp_queue_item *harmed = harmed_find(worker, model, &policy);
     rt_pattern_free(policy.pattern);
     if (!harmed) return RT_OK;
     return rt_why_set(why, RT_EREFUSED,
@@ -118,15 +118,15 @@ static rt_err policy_check(struct broker_definition_lane *lane, const struct amq
 
 // The queue with this id is to be created here, or merged with `item`, which has its name and
 // arguments.
-static rt_err queue_check(struct broker_definition_lane *lane, const struct amqp_queue_item *item,
-                          uint64_t id, struct rt_why *why) {
+static rt_err queue_check(struct broker_definition_worker *worker,
+                          const struct amqp_queue_item *item, uint64_t id, struct rt_why *why) {
     const struct amqp_queue_terms bare =
         amqp_queue_terms_of(item->queue.arguments, (struct amqp_queue_policies){0});
     if (!removes_more(&item->queue.terms, &bare)) return RT_OK;
-    const struct broker_definition_state state = queue_state(lane, item->queue.address.name, id);
+    const struct broker_definition_state state = queue_state(worker, item->queue.address.name, id);
     if (!state.source) return RT_ENOTFOUND;
-    if (!holds(lane, state.source, item->policy) ||
-        !holds(lane, state.source, item->operator_policy))
+    if (!holds(worker, state.source, item->policy) ||
+        !holds(worker, state.source, item->operator_policy))
         return rt_why_set(why, RT_EREFUSED,
                           "a policy here could remove its messages; delete that, or set it in %s "
                           "too",
@@ -137,17 +137,17 @@ static rt_err queue_check(struct broker_definition_lane *lane, const struct amqp
                       "messages of both; delete one, or lift the limit");
 }
 
-rt_err amqp_limits_check(struct broker_definition_lane *lane, const struct amqp_model *model,
+rt_err amqp_limits_check(struct broker_definition_worker *worker, const struct amqp_model *model,
                          const struct amqp_arrival *arrival, struct rt_why *why) {
     const struct amqp_change_request *request = &arrival->request;
     if (!arrival->value) return RT_OK;
-    if (arrival->twin) return queue_check(lane, arrival->twin, arrival->twin_id, why);
-    if (request->action == AMQP_PUT_POLICY) return policy_check(lane, model, arrival, why);
+    if (arrival->twin) return queue_check(worker, arrival->twin, arrival->twin_id, why);
+    if (request->action == AMQP_PUT_POLICY) return policy_check(worker, model, arrival, why);
     if (request->action != AMQP_DECLARE_QUEUE) return RT_OK;
     struct amqp_queue_item item = {0};
     item.queue.address.name = request->name;
     item.queue.arguments = request->arguments;
     item.queue.terms = amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0});
     amqp_policies_govern_queue(model, &item);
-    return queue_check(lane, &item, request->copied_id, why);
+    return queue_check(worker, &item, request->copied_id, why);
 }

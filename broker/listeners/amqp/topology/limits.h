@@ -13,14 +13,14 @@
 #define AMQP_HELD_PREFIX "held/"
 
 // Visits this cluster's key for a policy.
-void amqp_held_key_visit(struct broker_definition_lane *lane, const struct amqp_item *policy,
+void amqp_held_key_visit(struct broker_definition_worker *worker, const struct amqp_item *policy,
                          amqp_definition_key_fn *visit);
-// Returns the value of the lane's key, which is such a key, or NULL.
-json_t *amqp_held_read(struct broker_definition_lane *lane, const struct amqp_model *model);
+// Returns the value of the worker's key, which is such a key, or NULL.
+json_t *amqp_held_read(struct broker_definition_worker *worker, const struct amqp_model *model);
 
 // Checks an arrival that has been decided. RT_EREFUSED: it could remove messages. RT_ENOTFOUND:
 // that is not known yet.
-rt_err amqp_limits_check(struct broker_definition_lane *lane, const struct amqp_model *model,
+rt_err amqp_limits_check(struct broker_definition_worker *worker, const struct amqp_model *model,
                          const struct amqp_arrival *arrival, struct rt_why *why);
 
 #endif

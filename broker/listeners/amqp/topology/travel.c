@@ -1,13 +1,13 @@
 // The kind of definitions by which the records of a vhost travel between clusters, and the report
-// of the queues that do not. An operation opens and syncs the vhost if the lane has none.
+// of the queues that do not. An operation opens and syncs the vhost if the worker has none.
 #include "broker/listeners/amqp/topology/arrivals.h"
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/listeners/amqp/topology/limits.h"
 
 enum { CHANGES_MAX = 3 };  // for one arrival; more mean that clients work against it
 
-struct lane {
-    struct broker_definition_lane *outer;
+struct worker {
+    struct broker_definition_worker *outer;
     struct amqp_server *server;
     struct amqp_vhost_hold hold;
     struct amqp_vhost_sync sync;
@@ -17,7 +17,7 @@ struct lane {
     struct rt_flush step;
     json_t *offers;  // keys of twins that wait for the other cluster
 
-    void (*operation)(struct lane *self);  // under way; NULL: none
+    void (*operation)(struct worker *self);  // under way; NULL: none
     unsigned change_count;                 // of the operation
     bool is_waiting, is_synced, was_local;
 };
@@ -26,12 +26,12 @@ static bool has_prefix(const char *key, const char *prefix) {
     return rt_bytes_starts_with(rt_bytes_of(key), rt_bytes_of(prefix));
 }
 
-static void operation_end(struct lane *self, rt_err err, const char *why) {
+static void operation_end(struct worker *self, rt_err err, const char *why) {
     self->operation = NULL;
     broker_definition_done(self->outer, err, why);
 }
 
-static void lane_resume(struct lane *self) {
+static void worker_resume(struct worker *self) {
     self->is_waiting = false;
     rt_flush_later(self->server->loop, &self->step);
 }
@@ -46,21 +46,21 @@ static void key_list(void *outer, const char *key) {
     broker_definition_found(outer, key);
 }
 
-static void offers_visit(const struct lane *self, amqp_definition_key_fn *visit) {
+static void offers_visit(const struct worker *self, amqp_definition_key_fn *visit) {
     const char *key;
     const json_t *value;
     json_object_foreach(self->offers, key, value) visit(self->outer, key);
 }
 
 static void on_record(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes) {
-    const struct lane *self = rt_container_of(watch, struct lane, watch);
+    const struct worker *self = rt_container_of(watch, struct worker, watch);
     if (self->regions.region.sharing.keeps_queues_local) return;
     amqp_definition_keys_visit(item, goes, key_report, self->outer);
     if (item->kind == AMQP_RECORD_POLICY) amqp_held_key_visit(self->outer, item, key_report);
     if (goes && item->kind != AMQP_RECORD_BINDING) offers_visit(self, key_report);
 }
 
-static void list_run(struct lane *self) {
+static void list_run(struct worker *self) {
     rt_list_each (node, &self->hold.vhost->model.policies)
         amqp_held_key_visit(self->outer, rt_container_of(node, struct amqp_item, link), key_list);
     for (const struct amqp_item *item = self->hold.vhost->model.items; item; item = item->hh.next) {
@@ -73,7 +73,7 @@ static void list_run(struct lane *self) {
     operation_end(self, RT_OK, NULL);
 }
 
-static json_t *twin_read(struct lane *self, uint64_t own, uint64_t other) {
+static json_t *twin_read(struct worker *self, uint64_t own, uint64_t other) {
     const struct amqp_model *model = &self->hold.vhost->model;
     const struct amqp_end *end = amqp_definition_end(model, own);
     const bool is_confirmed = end && end == amqp_model_end(model, other);
@@ -81,9 +81,9 @@ static json_t *twin_read(struct lane *self, uint64_t own, uint64_t other) {
     return is_confirmed || json_object_get(self->offers, self->outer->key) ? json_object() : NULL;
 }
 
-static void read_run(struct lane *self) {
+static void read_run(struct worker *self) {
     const struct amqp_model *model = &self->hold.vhost->model;
-    struct broker_definition_lane *outer = self->outer;
+    struct broker_definition_worker *outer = self->outer;
     uint64_t own, other;
     if (amqp_twin_key_parse(outer->key, &own, &other)) {
         outer->value = twin_read(self, own, other);
@@ -101,12 +101,12 @@ static void read_run(struct lane *self) {
 // DEFINITIONS OF OTHER CLUSTERS
 
 static void on_changed(struct amqp_change *change) {
-    struct lane *self = rt_container_of(change, struct lane, change);
-    lane_resume(self);
+    struct worker *self = rt_container_of(change, struct worker, change);
+    worker_resume(self);
     if (change->error.code) operation_end(self, RT_EREFUSED, change->error.text);
 }
 
-static void change_start(struct lane *self, const struct amqp_change_request *request) {
+static void change_start(struct worker *self, const struct amqp_change_request *request) {
     if (++self->change_count > CHANGES_MAX)
         return operation_end(self, RT_EAGAIN, "it does not take effect here");
     self->is_waiting = true;
@@ -114,13 +114,13 @@ static void change_start(struct lane *self, const struct amqp_change_request *re
     if (amqp_change_start(&self->change, self->hold.vhost, request)) on_changed(&self->change);
 }
 
-static void offer_add(struct lane *self, const char *key) {
+static void offer_add(struct worker *self, const char *key) {
     if (json_object_get(self->offers, key)) return;
     json_object_set_new(self->offers, key, json_true());
     broker_definition_changed(self->outer, key);
 }
 
-static void apply_run(struct lane *self) {
+static void apply_run(struct worker *self) {
     struct amqp_arrival arrival = {
         .key = self->outer->key,
         .value = self->outer->value,
@@ -150,9 +150,9 @@ static void apply_run(struct lane *self) {
     amqp_arrival_fini(&arrival);
 }
 
-// THE LIFE OF A LANE
+// THE LIFE OF A WORKER
 
-static void vhost_close(struct lane *self) {
+static void vhost_close(struct worker *self) {
     struct amqp_keeper *keeper = self->hold.vhost ? self->hold.vhost->keeper : NULL;
     if (keeper && keeper->watch == &self->watch) keeper->watch = NULL;
     amqp_vhost_sync_abandon(&self->sync);
@@ -161,29 +161,29 @@ static void vhost_close(struct lane *self) {
 }
 
 // RT_ENOTFOUND would not be reported.
-static void vhost_fail(struct lane *self) {
+static void vhost_fail(struct worker *self) {
     vhost_close(self);
-    lane_resume(self);
+    worker_resume(self);
     operation_end(self, RT_EUNREACHABLE, "the vhost cannot be opened");
 }
 
 static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
-    struct lane *self = rt_container_of(sync, struct lane, sync);
+    struct worker *self = rt_container_of(sync, struct worker, sync);
     if (err || !self->hold.vhost->keeper) return vhost_fail(self);
     self->hold.vhost->keeper->watch = &self->watch;
     self->is_synced = true;
-    lane_resume(self);
+    worker_resume(self);
 }
 
 static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
-    struct lane *self = rt_container_of(hold, struct lane, hold);
+    struct worker *self = rt_container_of(hold, struct worker, hold);
     if (err) return vhost_fail(self);
     amqp_vhost_sync_start(&self->sync, hold->vhost);
 }
 
 // A definition that was sent before the queues became local must not look deleted.
 static void on_step(struct rt_flush *flush) {
-    struct lane *self = rt_container_of(flush, struct lane, step);
+    struct worker *self = rt_container_of(flush, struct worker, step);
     if (!self->operation || self->is_waiting || !self->regions.region.is_known) return;
     if (self->regions.region.sharing.keeps_queues_local)
         return operation_end(self, self->operation == list_run ? RT_OK : RT_EUNSUPPORTED,
@@ -195,47 +195,48 @@ static void on_step(struct rt_flush *flush) {
 }
 
 static void on_regions(struct broker_region_watch *watch) {
-    struct lane *self = rt_container_of(watch, struct lane, regions);
+    struct worker *self = rt_container_of(watch, struct worker, regions);
     if (self->was_local && !watch->region.sharing.keeps_queues_local)
         broker_definition_rescan(self->outer);
     self->was_local = watch->region.sharing.keeps_queues_local;
     rt_flush_later(self->server->loop, &self->step);
 }
 
-static void operation_begin(struct broker_definition_lane *outer, void (*run)(struct lane *self)) {
-    struct lane *self = outer->state;
+static void operation_begin(struct broker_definition_worker *outer,
+                            void (*run)(struct worker *self)) {
+    struct worker *self = outer->state;
     self->operation = run;
     self->change_count = 0;
     rt_flush_later(self->server->loop, &self->step);
 }
 
-static void lane_list(struct broker_definition_lane *outer) {
+static void worker_list(struct broker_definition_worker *outer) {
     operation_begin(outer, list_run);
 }
 
-static void lane_read(struct broker_definition_lane *outer) {
+static void worker_read(struct broker_definition_worker *outer) {
     operation_begin(outer, read_run);
 }
 
-static void lane_apply(struct broker_definition_lane *outer) {
+static void worker_apply(struct broker_definition_worker *outer) {
     operation_begin(outer, apply_run);
 }
 
-static void lane_open(struct broker_definition_lane *outer) {
-    struct lane *self = outer->state = RT_NEW(struct lane);
-    *self = (struct lane){.outer = outer,
-                          .server = outer->context,
-                          .hold.opened = on_opened,
-                          .sync.done = on_synced,
-                          .watch.told = on_record,
-                          .regions.changed = on_regions,
-                          .offers = json_object()};
+static void worker_open(struct broker_definition_worker *outer) {
+    struct worker *self = outer->state = RT_NEW(struct worker);
+    *self = (struct worker){.outer = outer,
+                            .server = outer->context,
+                            .hold.opened = on_opened,
+                            .sync.done = on_synced,
+                            .watch.told = on_record,
+                            .regions.changed = on_regions,
+                            .offers = json_object()};
     rt_flush_init(&self->step, on_step, "amqp.travel");
     broker_region_watch_start(&self->regions, outer->service, rt_bytes_of(outer->space));
 }
 
-static void lane_close(struct broker_definition_lane *outer) {
-    struct lane *self = outer->state;
+static void worker_close(struct broker_definition_worker *outer) {
+    struct worker *self = outer->state;
     const bool was_busy = self->operation != NULL;
     amqp_change_abandon(&self->change);
     vhost_close(self);
@@ -277,11 +278,11 @@ void amqp_travel_open(struct amqp_server *server) {
     static const struct broker_definition_kind kind = {.name = AMQP_LISTENER,
                                                        .is_translated = is_translated,
                                                        .has_messages = has_messages,
-                                                       .open = lane_open,
-                                                       .close = lane_close,
-                                                       .list = lane_list,
-                                                       .read = lane_read,
-                                                       .apply = lane_apply};
+                                                       .open = worker_open,
+                                                       .close = worker_close,
+                                                       .list = worker_list,
+                                                       .read = worker_read,
+                                                       .apply = worker_apply};
     broker_definitions_register(server->service, &kind, server);
     server->topology->gaps.tell = gaps_tell;
     rt_list_push_back(broker_service_gap_sources(server->service), &server->topology->gaps.link);

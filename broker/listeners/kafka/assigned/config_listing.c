@@ -82,7 +82,7 @@ static void on_placed(struct broker_machine_call *placing, const struct broker_r
                                                 .bytes = rt_bytes_of(request->conn->space)},
                                 .answer_table = &kafka_name_set_table,
                                 .arena = &request->arena,
-                                .call.retry_ms = KAFKA_QUESTION_PATIENCE_MS,
+                                .call.retry_ms = KAFKA_QUESTION_TIMEOUT_MS,
                                 .done = on_answered};
     kafka_question_ask(&self->question, NULL, NULL);
 }

@@ -196,7 +196,7 @@ static void on_checked(struct kafka_request *request, const enum kafka_verdict *
                         .key = coord_group_key(request->conn->space, call->name, &request->arena)},
         .answer_table = &config_answer_table,
         .arena = &request->arena,
-        .call.retry_ms = KAFKA_QUESTION_PATIENCE_MS,
+        .call.retry_ms = KAFKA_QUESTION_TIMEOUT_MS,
         .done = on_answered};
     kafka_question_ask(&self->question, &config_list_table, &changes);
 }

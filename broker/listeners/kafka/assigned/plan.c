@@ -53,9 +53,9 @@ static void members_list(struct planning *self) {
     self->members =
         rt_arena_zero(&self->arena, HASH_COUNT(roster->members), sizeof(*self->members));
     for (struct kafka_roster_member *member = roster->members; member; member = member->hh.next) {
-        struct rt_bytes wish = member->state.assignor;
-        if (wish.size)
-            range_lead += rt_bytes_equal(wish, RT_BYTES_LITERAL(KAFKA_ASSIGNOR_RANGE)) ? 1 : -1;
+        struct rt_bytes request = member->state.assignor;
+        if (request.size)
+            range_lead += rt_bytes_equal(request, RT_BYTES_LITERAL(KAFKA_ASSIGNOR_RANGE)) ? 1 : -1;
         self->members[self->member_count++].member = member;
     }
     qsort(self->members, self->member_count, sizeof(*self->members), member_compare);

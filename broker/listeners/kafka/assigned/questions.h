@@ -9,7 +9,7 @@
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/service/rpc/retry.h"
 
-enum { KAFKA_QUESTION_PATIENCE_MS = 15000 };
+enum { KAFKA_QUESTION_TIMEOUT_MS = 15000 };
 
 // Owned by the caller. What it points to is borrowed until `done`.
 struct kafka_question {

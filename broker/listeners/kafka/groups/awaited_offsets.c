@@ -10,10 +10,10 @@
 #include "broker/service/rpc/retry.h"
 #include "proto/kafka/errors.h"
 
-enum { LANES = 32, RETRY_MS = 2000 };
+enum { WORKERS = 32, RETRY_MS = 2000 };
 
 // Asks the owner of one partition after the other.
-struct lane {
+struct worker {
     struct broker_retried_call call;
     struct filling *filling;
     struct proto_kafka_offset_fetch_response_partition *partition;
@@ -31,7 +31,7 @@ struct filling {
     struct kafka_topic_key key;
     struct kafka_lookup lookup;
     struct rt_bytes mirror;
-    struct lane *lanes;
+    struct worker *workers;
     unsigned busy;
     bool has_asked;
     bool lacks_policies;  // they could not be read, so any topic may be replicated
@@ -56,43 +56,43 @@ static bool is_given_up(struct filling *self) {
 
 // ASKING THE OWNERS
 
-static void lane_go(struct lane *lane);
+static void worker_go(struct worker *worker);
 
 static void on_answer(struct broker_retried_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
-    struct lane *lane = rt_container_of(call, struct lane, call);
+    struct worker *worker = rt_container_of(call, struct worker, call);
     struct rt_reader reader = rt_reader_over(answer);
     const int64_t offset = (int64_t)rt_read_be64(&reader);
     if (refusal || rt_reader_failed(&reader))
-        topic_fail(lane->filling);
+        topic_fail(worker->filling);
     else if (offset >= 0)
-        lane->partition->committed_offset = offset;
-    lane_go(lane);
+        worker->partition->committed_offset = offset;
+    worker_go(worker);
 }
 
-static void lanes_drop(struct filling *self) {
+static void workers_drop(struct filling *self) {
     if (--self->busy == 0) topic_next(self);
 }
 
-static void lane_go(struct lane *lane) {
-    struct filling *self = lane->filling;
+static void worker_go(struct worker *worker) {
+    struct filling *self = worker->filling;
     const struct kafka_topic *found = self->lookup.topics;
     while (!is_given_up(self) && self->next_partition < self->topic->partitions_count) {
-        lane->partition = &self->topic->partitions[self->next_partition++];
-        const uint32_t index = (uint32_t)lane->partition->partition_index;
+        worker->partition = &self->topic->partitions[self->next_partition++];
+        const uint32_t index = (uint32_t)worker->partition->partition_index;
         struct rt_arena arena = {0};
-        if (!lacks_offset(lane->partition) || index >= found->partitions) continue;
-        lane->call = (struct broker_retried_call){
+        if (!lacks_offset(worker->partition) || index >= found->partitions) continue;
+        worker->call = (struct broker_retried_call){
             .remote = {.handler = BROKER_MIRROR_AWAITED,
                        .topic = kafka_topic_partition_name(found, index, &arena).full,
                        .bytes = self->mirror},
             .retry_ms = RETRY_MS,
             .done = on_answer};
         self->has_asked = true;
-        broker_retried_call_start(self->request->server->service, &lane->call);
+        broker_retried_call_start(self->request->server->service, &worker->call);
         return rt_arena_fini(&arena);
     }
-    lanes_drop(self);
+    workers_drop(self);
 }
 
 static void on_found(struct kafka_lookup *lookup) {
@@ -105,13 +105,13 @@ static void on_found(struct kafka_lookup *lookup) {
     self->mirror = coord_mirror_name(BROKER_MIRRORS_OF_KAFKA, space, self->group->group_id,
                                      coord_offset_topic_name(space, self->key.name), &self->arena);
     self->next_partition = 0;
-    self->lanes = rt_arena_zero(&self->arena, LANES, sizeof(*self->lanes));
-    self->busy = LANES + 1;
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
-        lane->filling = self;
-        lane_go(lane);
+    self->workers = rt_arena_zero(&self->arena, WORKERS, sizeof(*self->workers));
+    self->busy = WORKERS + 1;
+    for (struct worker *worker = self->workers; worker < self->workers + WORKERS; worker++) {
+        worker->filling = self;
+        worker_go(worker);
     }
-    lanes_drop(self);
+    workers_drop(self);
 }
 
 static void topic_find(struct filling *self) {

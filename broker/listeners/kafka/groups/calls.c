@@ -211,7 +211,7 @@ void kafka_group_request_run(struct kafka_request *request, const struct rt_byte
 
 // ALL MACHINES OF THIS BROKER
 
-struct tour {
+struct fanout {
     struct broker_machine_call call;
     struct kafka_request *request;
     struct broker_machines *machines;
@@ -221,31 +221,32 @@ struct tour {
 
 static void visit_run(struct broker_machine_call *call, struct broker_machine *machine,
                       void *state) {
-    const struct tour *tour = rt_container_of(call, struct tour, call);
+    const struct fanout *fanout = rt_container_of(call, struct fanout, call);
     (void)machine;
-    tour->visit(tour->request, state);
+    fanout->visit(fanout->request, state);
     broker_machine_answer(call, NULL);
 }
 
 static void on_visited(struct broker_machine_call *call, const struct broker_refusal *refusal,
                        const struct broker_location *owner) {
-    const struct tour *tour = rt_container_of(call, struct tour, call);
+    const struct fanout *fanout = rt_container_of(call, struct fanout, call);
     if (refusal && !owner)
-        return tour->done(tour->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    if (kafka_request_grow(tour->request, 0))
-        return tour->done(tour->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    if (++call->partition == call->partitions) return tour->done(tour->request, 0);
-    broker_machine_call_start(tour->machines, call);
+        return fanout->done(fanout->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    if (kafka_request_grow(fanout->request, 0))
+        return fanout->done(fanout->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    if (++call->partition == call->partitions) return fanout->done(fanout->request, 0);
+    broker_machine_call_start(fanout->machines, call);
 }
 
 void kafka_machines_visit(struct kafka_request *request, struct broker_machines *machines,
                           void (*visit)(struct kafka_request *request, void *state),
                           void (*done)(struct kafka_request *request, int16_t error)) {
-    struct tour *tour = rt_arena_alloc(&request->arena, sizeof(*tour));
-    *tour = (struct tour){.call = {.names_partition = true, .run = visit_run, .done = on_visited},
-                          .request = request,
-                          .machines = machines,
-                          .visit = visit,
-                          .done = done};
-    broker_machine_call_start(machines, &tour->call);
+    struct fanout *fanout = rt_arena_alloc(&request->arena, sizeof(*fanout));
+    *fanout =
+        (struct fanout){.call = {.names_partition = true, .run = visit_run, .done = on_visited},
+                        .request = request,
+                        .machines = machines,
+                        .visit = visit,
+                        .done = done};
+    broker_machine_call_start(machines, &fanout->call);
 }

@@ -1,5 +1,5 @@
 // Produce, on the connection's loop. One request after the other finds its topics, checks its
-// batches and sends one parcel to each loop concerned. From then on the requests overlap.
+// batches and sends one packet to each loop concerned. From then on the requests overlap.
 #include <assert.h>
 
 #include "broker/listeners/kafka/core/memory.h"
@@ -20,7 +20,7 @@ enum {
 };
 
 struct shipment {
-    struct kafka_parcel parcel;
+    struct kafka_packet packet;
     struct production *production;
     struct rt_task task;
 };
@@ -104,8 +104,8 @@ static void production_end(struct production *self) {
 static void shipment_returned(struct rt_task *task) {
     const struct shipment *shipment = rt_container_of(task, struct shipment, task);
     struct production *self = shipment->production;
-    if (shipment->parcel.throttled_until_ns > self->throttled_until_ns)
-        self->throttled_until_ns = shipment->parcel.throttled_until_ns;
+    if (shipment->packet.throttled_until_ns > self->throttled_until_ns)
+        self->throttled_until_ns = shipment->packet.throttled_until_ns;
     if (!--self->shipments_away) production_end(self);
 }
 
@@ -117,29 +117,29 @@ static void shipment_send(struct shipment *shipment, struct rt_loop *loop,
 }
 
 // This and the next function run on the loop of the partitions.
-static void on_written(struct kafka_parcel *parcel) {
-    struct shipment *shipment = rt_container_of(parcel, struct shipment, parcel);
+static void on_written(struct kafka_packet *packet) {
+    struct shipment *shipment = rt_container_of(packet, struct shipment, packet);
     shipment_send(shipment, shipment->production->request->server->loop, shipment_returned);
 }
 
 static void shipment_arrived(struct rt_task *task) {
-    kafka_parcel_write(&rt_container_of(task, struct shipment, task)->parcel);
+    kafka_packet_write(&rt_container_of(task, struct shipment, task)->packet);
 }
 
-static struct kafka_parcel *parcel_for(struct production *self, unsigned loop) {
+static struct kafka_packet *packet_for(struct production *self, unsigned loop) {
     struct rt_arena *arena = &self->request->arena;
     const struct broker_role_lists *lists = &self->request->conn->principal.lists;
-    if (self->shipments[loop]) return &self->shipments[loop]->parcel;
+    if (self->shipments[loop]) return &self->shipments[loop]->packet;
     struct shipment *shipment = self->shipments[loop] = rt_arena_alloc(arena, sizeof(*shipment));
     *shipment = (struct shipment){
-        .parcel = {.transactional_id = rt_arena_copy(arena, self->body->transactional_id),
+        .packet = {.transactional_id = rt_arena_copy(arena, self->body->transactional_id),
                    .adds_partitions = adds_partitions(self),
                    .role_lists = *lists,  // a new login waits until this request has ended
                    .done = on_written},
         .production = self};
-    rt_list_init(&shipment->parcel.batches);
+    rt_list_init(&shipment->packet.batches);
     self->shipments_away++;
-    return &shipment->parcel;
+    return &shipment->packet;
 }
 
 static void targets_find(struct kafka_request *request);
@@ -238,7 +238,7 @@ static void records_hold(struct production *self, struct kafka_batch *batch) {
     batch->head.records = rt_slice_bytes(batch->frame);
 }
 
-// Puts the next batch into its parcel, or answers it. Without an error, its check has ended.
+// Puts the next batch into its packet, or answers it. Without an error, its check has ended.
 static void batch_route(struct production *self, int16_t error) {
     const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
     struct rt_bytes sent = next_batch(self);
@@ -260,11 +260,11 @@ static void batch_route(struct production *self, int16_t error) {
     if (!outcome.error) {
         unsigned loop;
         batch->writer = kafka_route_writer(self->routes, route, topic, &loop);
-        batch->parcel = parcel_for(self, loop);
-        batch->parcel->count++;
+        batch->packet = packet_for(self, loop);
+        batch->packet->count++;
         if (self->body->acks < 0) batch->acks_min = (size_t)topic->configs.replicas_in_sync;
         records_hold(self, batch);
-        rt_list_push_back(&batch->parcel->batches, &batch->link);
+        rt_list_push_back(&batch->packet->batches, &batch->link);
     }
     kafka_batch_check_end(&self->check);
 }

@@ -49,15 +49,15 @@ static struct rt_bytes name_of(const struct kafka_writer *self) {
 
 // ANSWERS
 
-static void parcel_count_down(struct kafka_parcel *parcel) {
-    assert(parcel->count);
-    if (!--parcel->count) parcel->done(parcel);
+static void packet_count_down(struct kafka_packet *packet) {
+    assert(packet->count);
+    if (!--packet->count) packet->done(packet);
 }
 
 static void batch_end(struct kafka_batch *batch, struct kafka_outcome outcome) {
     rt_slice_drop(&batch->frame);
     kafka_outcome_answer(outcome, batch->answer);
-    parcel_count_down(batch->parcel);
+    packet_count_down(batch->packet);
 }
 
 static void queue_fail(struct kafka_writer *self, enum broker_reason reason) {
@@ -76,8 +76,8 @@ static void on_published(void *context, const struct service_receipt *receipt) {
         batch->answer->log_append_time_ms =
             is_duplicate ? original->timestamp : batch->head.max_timestamp;
     batch->answer->log_start_offset = service_producer_start_offset(self->producer);
-    if (self->throttled_until_ns > batch->parcel->throttled_until_ns)
-        batch->parcel->throttled_until_ns = self->throttled_until_ns;
+    if (self->throttled_until_ns > batch->packet->throttled_until_ns)
+        batch->packet->throttled_until_ns = self->throttled_until_ns;
     // The failure of another producer's entry may have ended the demand of batch_publish(). A batch
     // with a producer id has renewed it (broker/parts/idempotence).
     if (!receipt->err && !is_duplicate && batch->acks_min > 1 &&
@@ -139,8 +139,8 @@ static void on_refused(void *context, const struct broker_refusal *refusal) {
     while (refusal->reason == BROKER_REASON_NOT_ALLOWED && !rt_list_is_empty(&self->queue)) {
         struct kafka_batch *batch = batch_of(rt_list_pop_front(&self->queue));
         struct kafka_outcome outcome = kafka_outcome_of_reason(refusal->reason);
-        char *kept = batch->parcel->refusal;
-        if (!kept[0]) snprintf(kept, sizeof(batch->parcel->refusal), "%s", refusal->why);
+        char *kept = batch->packet->refusal;
+        if (!kept[0]) snprintf(kept, sizeof(batch->packet->refusal), "%s", refusal->why);
         if (strcmp(kept, refusal->why) == 0) outcome.message = kept;
         batch_end(batch, outcome);
     }
@@ -171,7 +171,7 @@ static void writer_attach(struct kafka_writer *self) {
     struct kafka_sender *sender = self->sender;
     struct broker_service *service = sender->server->service;
     if (broker_service_is_stopping(service)) return queue_fail(self, BROKER_REASON_NOT_READY);
-    sender_hold(sender, batch_of(self->queue.next)->parcel->role_lists);
+    sender_hold(sender, batch_of(self->queue.next)->packet->role_lists);
     const struct service_producer_options options = {.attachment = {.principal = sender->principal,
                                                                     .is_permitted = true,
                                                                     .topic = name_of(self),
@@ -260,11 +260,11 @@ static void txn_ask(struct kafka_writer *self, const struct kafka_batch *batch) 
     const struct broker_principal *principal = self->sender->principal;
     *self->txn =
         (struct writer_txn){.check = {.space = self->sender->space,
-                                      .transactional_id = batch->parcel->transactional_id,
+                                      .transactional_id = batch->packet->transactional_id,
                                       .producer_id = batch->head.producer_id,
                                       .epoch = batch->head.producer_epoch,
                                       .topic = name_of(self),
-                                      .adds = batch->parcel->adds_partitions,
+                                      .adds = batch->packet->adds_partitions,
                                       .role = rt_bytes_of(principal->role ? principal->role : ""),
                                       .is_limited = !broker_principal_is_superuser(principal),
                                       .done = on_txn_checked},
@@ -285,15 +285,15 @@ static void queue_advance(struct kafka_writer *self) {
     }
 }
 
-void kafka_parcel_write(struct kafka_parcel *parcel) {
-    parcel->count++;  // it does not end within the loop
-    for (struct rt_list *node; (node = rt_list_pop_front(&parcel->batches));) {
+void kafka_packet_write(struct kafka_packet *packet) {
+    packet->count++;  // it does not end within the loop
+    for (struct rt_list *node; (node = rt_list_pop_front(&packet->batches));) {
         struct kafka_writer *writer = batch_of(node)->writer;
         assert(!writer->is_retired);
         rt_list_push_back(&writer->queue, node);
         queue_advance(writer);
     }
-    parcel_count_down(parcel);
+    packet_count_down(packet);
 }
 
 // BEGINNING AND END

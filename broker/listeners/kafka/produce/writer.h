@@ -22,7 +22,7 @@ struct kafka_sender {
 };
 
 // The batches of one request for the partitions of one loop.
-struct kafka_parcel {
+struct kafka_packet {
     struct rt_list batches;
     size_t count;  // the batches that have no answer yet
     struct rt_bytes transactional_id;
@@ -30,14 +30,14 @@ struct kafka_parcel {
     struct broker_role_lists role_lists;
     uint64_t throttled_until_ns;  // result
     char refusal[120];            // the first of a topic, for the answers; "": none
-    // All batches have their answer. It may be called before kafka_parcel_write returns.
-    void (*done)(struct kafka_parcel *parcel);
+    // All batches have their answer. It may be called before kafka_packet_write returns.
+    void (*done)(struct kafka_packet *packet);
 };
 
 // A batch that has passed its checks.
 struct kafka_batch {
-    struct rt_list link;  // in its parcel, then in the queue of its writer
-    struct kafka_parcel *parcel;
+    struct rt_list link;  // in its packet, then in the queue of its writer
+    struct kafka_packet *packet;
     struct kafka_writer *writer;
     struct proto_kafka_batch head;
     struct rt_slice frame;  // holds the records of `head` until they are copied or refused
@@ -46,11 +46,11 @@ struct kafka_batch {
     struct proto_kafka_produce_response_partition *answer;
 };
 
-void kafka_parcel_write(struct kafka_parcel *parcel);
+void kafka_packet_write(struct kafka_packet *packet);
 
 // On the connection's loop. The name is copied.
 struct kafka_writer *kafka_writer_new(struct kafka_sender *sender, const struct broker_name *name);
-// On the connection's loop, after its last parcel was posted. Batches that have not reached the
+// On the connection's loop, after its last packet was posted. Batches that have not reached the
 // topic fail. Then the writer is freed, and its reference to the connection ends.
 void kafka_writer_retire(struct kafka_writer *writer, struct kafka_conn *conn);
 

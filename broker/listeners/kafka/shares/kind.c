@@ -6,7 +6,7 @@
 // It lives in the arena of its request.
 struct kafka_share_change {
     struct kafka_group_call *call;
-    struct kafka_tour tour;
+    struct kafka_fanout fanout;
     struct broker_machine_write write;
     bool deletes_group;
 };
@@ -15,11 +15,11 @@ static struct kafka_keeper *keeper_of(const struct kafka_group_call *call) {
     return call->group->state;
 }
 
-struct kafka_tour_topic *kafka_share_group_topics(const struct coord_group *group, size_t *count,
-                                                  struct rt_arena *arena) {
+struct kafka_fanout_topic *kafka_share_group_topics(const struct coord_group *group, size_t *count,
+                                                    struct rt_arena *arena) {
     const struct kafka_keeper *keeper = group->state;
     struct kafka_name_set names = kafka_roster_used_topics(&keeper->roster, arena);
-    struct kafka_tour_topic *topics = rt_arena_zero(arena, names.items_count, sizeof(*topics));
+    struct kafka_fanout_topic *topics = rt_arena_zero(arena, names.items_count, sizeof(*topics));
     for (size_t i = 0; i < names.items_count; i++) topics[i].name = names.items[i];
     *count = names.items_count;
     return topics;
@@ -34,31 +34,34 @@ static void change_end(struct kafka_share_change *self, int16_t error) {
     kafka_group_call_fail(self->call, error);
 }
 
-static bool has_failed(const struct kafka_tour_topic *topic) {
-    return topic->error != PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION && kafka_tour_topic_error(topic);
+static bool has_failed(const struct kafka_fanout_topic *topic) {
+    return topic->error != PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+           kafka_fanout_topic_error(topic);
 }
 
 static void on_recorded(struct broker_machine_write *write, const struct broker_refusal *refusal) {
     struct kafka_share_change *self = rt_container_of(write, struct kafka_share_change, write);
-    if (!refusal && self->tour.act == BROKER_LEASE_RESET) return kafka_tour_start(&self->tour);
+    if (!refusal && self->fanout.act == BROKER_LEASE_RESET)
+        return kafka_fanout_start(&self->fanout);
     change_end(self, kafka_coordinator_error(refusal, NULL));
 }
 
 // The record of the epoch keeps a group without topics in existence. That of a topic is not written
 // again, since its time is the age of the group.
 static void topics_record(struct kafka_share_change *self, bool are_used) {
-    const struct kafka_tour *tour = &self->tour;
+    const struct kafka_fanout *fanout = &self->fanout;
     struct broker_record *records =
-        rt_arena_zero(tour->arena, tour->topic_count + 1, sizeof(*records));
+        rt_arena_zero(fanout->arena, fanout->topic_count + 1, sizeof(*records));
     const struct kafka_name_set used =
-        kafka_roster_used_topics(&keeper_of(self->call)->roster, tour->arena);
+        kafka_roster_used_topics(&keeper_of(self->call)->roster, fanout->arena);
     size_t count = 0, size = 0;
-    records[count++] = kafka_roster_epoch_record(keeper_of(self->call)->roster.epoch, tour->arena);
-    for (size_t i = 0; i < tour->topic_count; i++) {
-        const struct kafka_tour_topic *topic = &tour->topics[i];
+    records[count++] =
+        kafka_roster_epoch_record(keeper_of(self->call)->roster.epoch, fanout->arena);
+    for (size_t i = 0; i < fanout->topic_count; i++) {
+        const struct kafka_fanout_topic *topic = &fanout->topics[i];
         if (are_used ? topic->error || kafka_name_set_has(used, topic->name) : has_failed(topic))
             continue;
-        records[count++] = kafka_roster_topic_record(topic->name, are_used, tour->arena);
+        records[count++] = kafka_roster_topic_record(topic->name, are_used, fanout->arena);
         size += sizeof(struct kafka_roster_topic) + topic->name.size;
     }
     if (are_used && !coord_group_has_room(self->call->group, size))
@@ -68,20 +71,20 @@ static void topics_record(struct kafka_share_change *self, bool are_used) {
     if (err) change_end(self, kafka_append_error(err));
 }
 
-static void on_toured(struct kafka_tour *tour) {
-    struct kafka_share_change *self = rt_container_of(tour, struct kafka_share_change, tour);
-    if (tour->is_undecided) return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
-    if (tour->act == BROKER_LEASE_RESET) return change_end(self, 0);
+static void on_fanout_done(struct kafka_fanout *fanout) {
+    struct kafka_share_change *self = rt_container_of(fanout, struct kafka_share_change, fanout);
+    if (fanout->is_undecided) return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
+    if (fanout->act == BROKER_LEASE_RESET) return change_end(self, 0);
     if (!self->deletes_group) return topics_record(self, false);
-    for (size_t i = 0; i < tour->topic_count; i++) {
-        if (has_failed(&tour->topics[i]))
+    for (size_t i = 0; i < fanout->topic_count; i++) {
+        if (has_failed(&fanout->topics[i]))
             return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
     }
     change_end(self, 0);
 }
 
 static void change_start(struct kafka_group_call *call, enum broker_lease_act act,
-                         struct kafka_tour_topic *topics, size_t count, bool deletes_group) {
+                         struct kafka_fanout_topic *topics, size_t count, bool deletes_group) {
     struct kafka_keeper *keeper = keeper_of(call);
     struct coord_group *group = call->group;
     if (keeper->roster.members) return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
@@ -91,22 +94,22 @@ static void change_start(struct kafka_group_call *call, enum broker_lease_act ac
     struct kafka_share_change *self = keeper->change = rt_arena_zero(arena, 1, sizeof(*self));
     self->call = call;
     self->deletes_group = deletes_group;
-    self->tour = (struct kafka_tour){.server = kafka_server_of(group),
-                                     .arena = arena,
-                                     .space = group->space,
-                                     .group = group->name,
-                                     .born_ms = coord_group_born_ms(group),
-                                     .act = act,
-                                     .topics = topics,
-                                     .topic_count = count,
-                                     .done = on_toured};
+    self->fanout = (struct kafka_fanout){.server = kafka_server_of(group),
+                                         .arena = arena,
+                                         .space = group->space,
+                                         .group = group->name,
+                                         .born_ms = coord_group_born_ms(group),
+                                         .act = act,
+                                         .topics = topics,
+                                         .topic_count = count,
+                                         .done = on_fanout_done};
     coord_group_hold(group);
     if (act == BROKER_LEASE_RESET) return topics_record(self, true);
-    kafka_tour_start(&self->tour);
+    kafka_fanout_start(&self->fanout);
 }
 
 void kafka_share_group_change(struct kafka_group_call *call, enum broker_lease_act act,
-                              struct kafka_tour_topic *topics, size_t count) {
+                              struct kafka_fanout_topic *topics, size_t count) {
     int16_t error =
         call->group->kind == &kafka_share_group_kind ? 0 : PROTO_KAFKA_GROUP_ID_NOT_FOUND;
     if (act == BROKER_LEASE_RESET) error = kafka_group_claim(call->group, &kafka_share_group_kind);
@@ -122,7 +125,7 @@ static void *group_open(struct coord_group *group) {
 
 static void group_close(struct coord_group *group) {
     struct kafka_keeper *keeper = group->state;
-    if (keeper->change) kafka_tour_abandon(&keeper->change->tour);
+    if (keeper->change) kafka_fanout_abandon(&keeper->change->fanout);
     kafka_keeper_close(group);
 }
 
@@ -135,7 +138,7 @@ static void topics_list(const struct coord_group *group, struct rt_buf *names,
 
 static void deletion_prepare(struct coord_group *group, struct kafka_group_call *call) {
     size_t count;
-    struct kafka_tour_topic *topics =
+    struct kafka_fanout_topic *topics =
         kafka_share_group_topics(group, &count, &call->request->arena);
     change_start(call, BROKER_LEASE_DELETE, topics, count, true);
 }

@@ -17,7 +17,7 @@ static void module_open(struct kafka_server *server) {
     kafka_group_kind_register(server, &kafka_share_group_kind);
     kafka_share_sessions_open(server);
     kafka_share_terms_serve(server);
-    kafka_tours_serve(server);
+    kafka_fanouts_serve(server);
 }
 
 static const struct kafka_handler handlers[] = {

@@ -10,11 +10,11 @@ struct errand {
     struct kafka_request *request;
     struct rt_bytes group;
     enum broker_lease_act act;
-    struct kafka_tour_topic *topics;
+    struct kafka_fanout_topic *topics;
     size_t topic_count, stop_total;
     int16_t error;
     void (*checked)(struct kafka_request *request);
-    struct kafka_tour tour;  // of a description
+    struct kafka_fanout fanout;  // of a description
     struct rt_task next_group;
 };
 
@@ -32,9 +32,9 @@ static void errand_begin_group(struct errand *self, struct rt_bytes group, size_
     self->topics = rt_arena_zero(&self->request->arena, topic_count, sizeof(*self->topics));
 }
 
-static void stops_make(struct errand *self, struct kafka_tour_topic *topic, size_t count) {
+static void stops_make(struct errand *self, struct kafka_fanout_topic *topic, size_t count) {
     self->stop_total += count;
-    if (self->stop_total > KAFKA_TOUR_STOPS_MAX) self->error = PROTO_KAFKA_INVALID_REQUEST;
+    if (self->stop_total > KAFKA_FANOUT_STOPS_MAX) self->error = PROTO_KAFKA_INVALID_REQUEST;
     topic->stop_count = self->error ? 0 : count;
     topic->stops = rt_arena_zero(&self->request->arena, topic->stop_count, sizeof(*topic->stops));
 }
@@ -47,7 +47,7 @@ static void errand_fail(struct kafka_request *request, size_t index, int16_t err
 static void on_topics_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     struct errand *self = request->state;
     for (size_t i = 0; i < self->topic_count; i++) {
-        struct kafka_tour_topic *topic = &self->topics[i];
+        struct kafka_fanout_topic *topic = &self->topics[i];
         if (!kafka_topic_name_is_legal(topic->name))
             topic->error = PROTO_KAFKA_INVALID_TOPIC_EXCEPTION;
         if (verdicts[i] == KAFKA_DENIED) topic->error = PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -80,11 +80,11 @@ static const struct proto_kafka_describe_share_group_offsets_request_group *aske
 
 // As in Kafka, a partition that does not exist has no offset and no error.
 static struct proto_kafka_describe_share_group_offsets_response_topic topic_describe(
-    const struct kafka_tour_topic *topic, struct rt_arena *arena) {
+    const struct kafka_fanout_topic *topic, struct rt_arena *arena) {
     struct proto_kafka_describe_share_group_offsets_response_partition *partitions =
         rt_arena_zero(arena, topic->stop_count, sizeof(*partitions));
     for (size_t i = 0; i < topic->stop_count; i++) {
-        const struct kafka_tour_stop *stop = &topic->stops[i];
+        const struct kafka_fanout_stop *stop = &topic->stops[i];
         partitions[i] = (struct proto_kafka_describe_share_group_offsets_response_partition){
             .partition_index = stop->partition,
             .start_offset = stop->error ? -1 : stop->offset,
@@ -112,30 +112,30 @@ static void description_add(struct errand *self) {
     rt_defer(request->server->loop, &self->next_group);
 }
 
-static void on_described(struct kafka_tour *tour) {
-    struct errand *self = rt_container_of(tour, struct errand, tour);
-    if (tour->is_undecided) self->error = PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
+static void on_described(struct kafka_fanout *fanout) {
+    struct errand *self = rt_container_of(fanout, struct errand, fanout);
+    if (fanout->is_undecided) self->error = PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
     description_add(self);
 }
 
-static void description_tour(struct kafka_request *request) {
+static void description_fanout(struct kafka_request *request) {
     struct errand *self = request->state;
     if (self->error) return description_add(self);
-    self->tour = (struct kafka_tour){.server = request->server,
-                                     .arena = &request->arena,
-                                     .space = request->conn->space,
-                                     .group = self->group,
-                                     .act = self->act,
-                                     .topics = self->topics,
-                                     .topic_count = self->topic_count,
-                                     .done = on_described};
-    kafka_tour_start(&self->tour);
+    self->fanout = (struct kafka_fanout){.server = request->server,
+                                         .arena = &request->arena,
+                                         .space = request->conn->space,
+                                         .group = self->group,
+                                         .act = self->act,
+                                         .topics = self->topics,
+                                         .topic_count = self->topic_count,
+                                         .done = on_described};
+    kafka_fanout_start(&self->fanout);
 }
 
 static void description_check(struct kafka_request *request) {
     topics_check(request->state,
                  asked_group(request)->topics ? KAFKA_TOPICS_DESCRIBED : KAFKA_TOPICS_FILTERED,
-                 description_tour);
+                 description_fanout);
 }
 
 static void group_topics_list(struct kafka_group_call *call) {
@@ -157,7 +157,7 @@ static void description_continue(struct rt_task *task) {
     if (!asked || self->request->conn->is_closed) return kafka_request_answer(self->request);
     errand_begin_group(self, asked->group_id, asked->topics_count);
     for (size_t t = 0; t < asked->topics_count; t++) {
-        struct kafka_tour_topic *topic = &self->topics[t];
+        struct kafka_fanout_topic *topic = &self->topics[t];
         topic->name = asked->topics[t].topic_name;
         stops_make(self, topic, asked->topics[t].partitions_count);
         for (size_t i = 0; i < topic->stop_count; i++)
@@ -184,7 +184,7 @@ static void alteration_report(const struct errand *self,
     response->error_code = self->error;
     response->responses = rt_arena_zero(arena, self->topic_count, sizeof(*response->responses));
     for (size_t t = 0; !self->error && t < self->topic_count; t++) {
-        const struct kafka_tour_topic *topic = &self->topics[t];
+        const struct kafka_fanout_topic *topic = &self->topics[t];
         struct proto_kafka_alter_share_group_offsets_response_partition *partitions =
             rt_arena_zero(arena, topic->stop_count, sizeof(*partitions));
         for (size_t i = 0; i < topic->stop_count; i++) {
@@ -204,10 +204,10 @@ static void deletion_report(const struct errand *self,
     response->responses =
         rt_arena_zero(&self->request->arena, self->topic_count, sizeof(*response->responses));
     for (size_t t = 0; !self->error && t < self->topic_count; t++) {
-        const struct kafka_tour_topic *topic = &self->topics[t];
+        const struct kafka_fanout_topic *topic = &self->topics[t];
         response->responses[response->responses_count++] =
             (struct proto_kafka_delete_share_group_offsets_response_topic){
-                topic->name, topic->id, .error_code = kafka_tour_topic_error(topic)};
+                topic->name, topic->id, .error_code = kafka_fanout_topic_error(topic)};
     }
 }
 
@@ -247,7 +247,7 @@ void kafka_share_offsets_alter_handle(struct kafka_request *request) {
     struct errand *self = errand_new(request, BROKER_LEASE_RESET);
     errand_begin_group(self, body->group_id, body->topics_count);
     for (size_t t = 0; t < body->topics_count; t++) {
-        struct kafka_tour_topic *topic = &self->topics[t];
+        struct kafka_fanout_topic *topic = &self->topics[t];
         topic->name = body->topics[t].topic_name;
         stops_make(self, topic, body->topics[t].partitions_count);
         for (size_t i = 0; i < topic->stop_count; i++) {

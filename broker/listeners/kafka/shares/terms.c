@@ -6,7 +6,7 @@
 
 #define HANDLER "kafka.share-terms"
 
-enum { KEEP_MS = KAFKA_SHARE_CONFIGS_LIFE_MS / 2, PATIENCE_MS = 5000 };
+enum { KEEP_MS = KAFKA_SHARE_CONFIGS_LIFE_MS / 2, TIMEOUT_MS = 5000 };
 
 struct rt_bytes kafka_share_subscription(struct rt_bytes group, struct rt_arena *arena) {
     size_t size = sizeof(BROKER_SHARE_GROUP_PREFIX) - 1 + group.size;
@@ -94,7 +94,7 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
                             coord_group_key(request->conn->space, query->group, &request->arena)},
         .answer_table = &kafka_share_terms_table,
         .arena = &request->arena,
-        .call.retry_ms = conn->terms ? 0 : PATIENCE_MS,
+        .call.retry_ms = conn->terms ? 0 : TIMEOUT_MS,
         .done = on_answered};
     kafka_question_ask(&query->question, NULL, NULL);
 }

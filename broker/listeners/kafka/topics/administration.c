@@ -85,44 +85,46 @@ static bool count_check(struct kafka_subject *subject, int64_t count) {
 
 // CREATE TOPICS
 
-static int64_t factor_of(const struct proto_kafka_create_topics_request_topic *wish) {
-    return wish->assignments_count ? (int64_t)wish->assignments[0].broker_ids_count
-                                   : wish->replication_factor;
+static int64_t factor_of(const struct proto_kafka_create_topics_request_topic *requested) {
+    return requested->assignments_count ? (int64_t)requested->assignments[0].broker_ids_count
+                                        : requested->replication_factor;
 }
 
 static bool replicas_check(struct kafka_subject *subject,
-                           const struct proto_kafka_create_topics_request_topic *wish) {
-    size_t count = wish->assignments_count;
+                           const struct proto_kafka_create_topics_request_topic *requested) {
+    size_t count = requested->assignments_count;
     bool *is_assigned = rt_arena_zero(&subject->request->arena, count + 1, sizeof(*is_assigned));
-    if (count && (wish->num_partitions != USE_DEFAULT || wish->replication_factor != USE_DEFAULT))
+    if (count &&
+        (requested->num_partitions != USE_DEFAULT || requested->replication_factor != USE_DEFAULT))
         return refuse(
             subject, PROTO_KAFKA_INVALID_REQUEST,
             "With assignments, the number of partitions and the replication factor must be -1");
     for (size_t i = 0; i < count; i++) {
-        uint32_t index = (uint32_t)wish->assignments[i].partition_index;
-        if (index >= count || is_assigned[index] || !factor_of(wish) ||
-            (int64_t)wish->assignments[i].broker_ids_count != factor_of(wish))
+        uint32_t index = (uint32_t)requested->assignments[i].partition_index;
+        if (index >= count || is_assigned[index] || !factor_of(requested) ||
+            (int64_t)requested->assignments[i].broker_ids_count != factor_of(requested))
             return refuse(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
                           "Each partition from 0 on needs one assignment, all with the same number "
                           "of brokers");
         is_assigned[index] = true;
     }
-    return factor_of(wish) == USE_DEFAULT || kafka_factor_check(subject, factor_of(wish));
+    return factor_of(requested) == USE_DEFAULT || kafka_factor_check(subject, factor_of(requested));
 }
 
 static bool configs_take(struct kafka_subject *subject,
-                         const struct proto_kafka_create_topics_request_topic *wish) {
+                         const struct proto_kafka_create_topics_request_topic *requested) {
     struct kafka_config_change *changes =
-        rt_arena_zero(&subject->request->arena, wish->configs_count + 1, sizeof(*changes));
+        rt_arena_zero(&subject->request->arena, requested->configs_count + 1, sizeof(*changes));
     struct rt_why why = {{0}};
-    for (size_t i = 0; i < wish->configs_count; i++)
-        changes[i] = (struct kafka_config_change){wish->configs[i].name, wish->configs[i].value,
-                                                  KAFKA_CONFIG_SET};
+    for (size_t i = 0; i < requested->configs_count; i++)
+        changes[i] = (struct kafka_config_change){requested->configs[i].name,
+                                                  requested->configs[i].value, KAFKA_CONFIG_SET};
     json_decref(subject->properties);
     subject->properties = kafka_new_topic_properties(subject->request->server);
-    if (factor_of(wish) != USE_DEFAULT) kafka_factor_put(subject->properties, factor_of(wish));
+    if (factor_of(requested) != USE_DEFAULT)
+        kafka_factor_put(subject->properties, factor_of(requested));
     const json_t *space = kafka_subject_space_properties(subject);
-    if (!kafka_configs_patch(space, NULL, changes, wish->configs_count, subject->properties,
+    if (!kafka_configs_patch(space, NULL, changes, requested->configs_count, subject->properties,
                              &why) &&
         !kafka_tier_configs_check(&subject->defaults, space, NULL, subject->properties, &why))
         return kafka_subject_size_check(subject, subject->properties, NULL);
@@ -155,17 +157,18 @@ static void on_created(struct kafka_subject *subject) {
 static void topic_create(struct kafka_subject *subject) {
     struct kafka_request *request = subject->request;
     const struct proto_kafka_create_topics_request *body = request->body;
-    const struct proto_kafka_create_topics_request_topic *wish = &body->topics[index_of(subject)];
-    int64_t count =
-        wish->assignments_count ? (int64_t)wish->assignments_count : wish->num_partitions;
+    const struct proto_kafka_create_topics_request_topic *requested =
+        &body->topics[index_of(subject)];
+    int64_t count = requested->assignments_count ? (int64_t)requested->assignments_count
+                                                 : requested->num_partitions;
     if (count == USE_DEFAULT) count = kafka_default_partitions(request->server, &subject->defaults);
     if (subject->topic.presence == KAFKA_TOPIC_EXISTS)
         return kafka_subject_end(subject, PROTO_KAFKA_TOPIC_ALREADY_EXISTS,
                                  rt_arena_print(&request->arena, "Topic '%.*s' already exists.",
-                                                (int)wish->name.size,
-                                                (const char *)wish->name.data));
-    if (!replicas_check(subject, wish) || !count_check(subject, count) ||
-        !configs_take(subject, wish))
+                                                (int)requested->name.size,
+                                                (const char *)requested->name.data));
+    if (!replicas_check(subject, requested) || !count_check(subject, count) ||
+        !configs_take(subject, requested))
         return;
     const struct broker_topic_record record = {.partitions = (uint32_t)count,
                                                .properties = subject->properties};
@@ -201,21 +204,21 @@ void kafka_create_topics_handle(struct kafka_request *request) {
 
 static void topic_grow(struct kafka_subject *subject) {
     const struct proto_kafka_create_partitions_request *body = subject->request->body;
-    const struct proto_kafka_create_partitions_request_topic *wish =
+    const struct proto_kafka_create_partitions_request_topic *requested =
         &body->topics[index_of(subject)];
     const struct broker_manage_request growth = {.action = BROKER_MANAGE_GROW,
-                                                 .partitions = wish->count};
-    if (!kafka_subject_require(subject) || !count_check(subject, wish->count)) return;
+                                                 .partitions = requested->count};
+    if (!kafka_subject_require(subject) || !count_check(subject, requested->count)) return;
     if (!subject->topic.is_partitioned)
         return kafka_subject_end(
             subject, PROTO_KAFKA_INVALID_PARTITIONS,
             "The topic was created as a non-partitioned topic of Pulsar, and cannot grow");
-    if (wish->assignments_count &&
-        wish->assignments_count != (uint32_t)wish->count - subject->topic.partitions)
+    if (requested->assignments_count &&
+        requested->assignments_count != (uint32_t)requested->count - subject->topic.partitions)
         return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
                                  "Each new partition needs one assignment");
-    for (size_t i = 0; i < wish->assignments_count; i++) {
-        if ((int64_t)wish->assignments[i].broker_ids_count != subject->topic.configs.replicas)
+    for (size_t i = 0; i < requested->assignments_count; i++) {
+        if ((int64_t)requested->assignments[i].broker_ids_count != subject->topic.configs.replicas)
             return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
                                      "A new partition needs as many replicas as the others have");
     }

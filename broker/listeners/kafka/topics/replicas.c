@@ -47,7 +47,7 @@ struct reassignment {
     struct kafka_subject subject;
 };
 
-static const struct proto_kafka_alter_partition_reassignments_request_topic *wish_of(
+static const struct proto_kafka_alter_partition_reassignments_request_topic *request_of(
     const struct kafka_request *request) {
     const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
     const struct reassignment *self = request->state;
@@ -57,33 +57,35 @@ static const struct proto_kafka_alter_partition_reassignments_request_topic *wis
 static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
     struct kafka_request *request = subject->request;
     struct reassignment *self = request->state;
-    const struct proto_kafka_alter_partition_reassignments_request_topic *wish = wish_of(request);
+    const struct proto_kafka_alter_partition_reassignments_request_topic *requested =
+        request_of(request);
     struct proto_kafka_alter_partition_reassignments_response *response = request->response;
     struct proto_kafka_alter_partition_reassignments_response_topic *result =
         &response->responses[self->sequence.at];
-    result->name = wish->name;
-    result->partitions_count = wish->partitions_count;
-    result->partitions = PROTO_KAFKA_NEW(
-        &request->arena, alter_partition_reassignments_response_partition, wish->partitions_count);
-    for (size_t i = 0; i < wish->partitions_count; i++) {
-        result->partitions[i].partition_index = wish->partitions[i].partition_index;
+    result->name = requested->name;
+    result->partitions_count = requested->partitions_count;
+    result->partitions =
+        PROTO_KAFKA_NEW(&request->arena, alter_partition_reassignments_response_partition,
+                        requested->partitions_count);
+    for (size_t i = 0; i < requested->partitions_count; i++) {
+        result->partitions[i].partition_index = requested->partitions[i].partition_index;
         result->partitions[i].error_code = error;
     }
-    if (wish->partitions_count)
+    if (requested->partitions_count)
         result->partitions[0].error_message = kafka_message_copy(request, message);
     kafka_sequence_next(&self->sequence);
 }
 
 static bool covers_topic(const struct kafka_subject *subject) {
-    const struct proto_kafka_alter_partition_reassignments_request_topic *wish =
-        wish_of(subject->request);
-    size_t count = wish->partitions_count;
+    const struct proto_kafka_alter_partition_reassignments_request_topic *requested =
+        request_of(subject->request);
+    size_t count = requested->partitions_count;
     if (count != subject->topic.partitions) return false;
     bool *is_named = rt_arena_zero(&subject->request->arena, count, sizeof(*is_named));
     for (size_t i = 0; i < count; i++) {
-        uint32_t index = (uint32_t)wish->partitions[i].partition_index;
+        uint32_t index = (uint32_t)requested->partitions[i].partition_index;
         if (index >= count || is_named[index] ||
-            wish->partitions[i].replicas_count != wish->partitions[0].replicas_count)
+            requested->partitions[i].replicas_count != requested->partitions[0].replicas_count)
             return false;
         is_named[index] = true;
     }
@@ -92,17 +94,17 @@ static bool covers_topic(const struct kafka_subject *subject) {
 
 static void factor_change(struct kafka_subject *subject) {
     const struct proto_kafka_alter_partition_reassignments_request *body = subject->request->body;
-    const struct proto_kafka_alter_partition_reassignments_request_topic *wish =
-        wish_of(subject->request);
+    const struct proto_kafka_alter_partition_reassignments_request_topic *requested =
+        request_of(subject->request);
     if (!kafka_subject_require(subject)) return;
-    if (wish->partitions_count && !wish->partitions[0].replicas)
+    if (requested->partitions_count && !requested->partitions[0].replicas)
         return kafka_subject_end(subject, PROTO_KAFKA_NO_REASSIGNMENT_IN_PROGRESS, NULL);
     if (!covers_topic(subject))
         return kafka_subject_end(
             subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
             "Only the replication factor of a whole topic can be changed: name "
             "all its partitions, each with the same number of replicas");
-    int64_t factor = (int64_t)wish->partitions[0].replicas_count;
+    int64_t factor = (int64_t)requested->partitions[0].replicas_count;
     if (!body->allow_replication_factor_change && factor != subject->topic.configs.replicas)
         return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
                                  "The request does not allow a change of the replication factor");

@@ -10,7 +10,7 @@
 #include "proto/kafka/errors.h"
 
 enum {
-    PATIENCE_MS = 3000,  // of a job that waits; its client then repeats it
+    TIMEOUT_MS = 3000,  // of a job that waits; its client then repeats it
     RETRY_MS = 250,
     TIMEOUT_MIN_MS = 1000,  // leaves the time to open a transaction
     OVERDUE_MS = 10000      // after the time-out, by which Pulsar's coordinator should have acted
@@ -293,7 +293,7 @@ static bool job_run(struct kafka_txn_work *work, struct queued *queued) {
         state->is_committing = true;
         state->successor = decision.next.producer;
     } else if (decision.effect == KAFKA_EFFECT_WAIT) {
-        if (now_ns(work) - queued->arrived_ns >= PATIENCE_MS * RT_NS_PER_MS)
+        if (now_ns(work) - queued->arrived_ns >= TIMEOUT_MS * RT_NS_PER_MS)
             job_answer(work, queued, PROTO_KAFKA_CONCURRENT_TRANSACTIONS);
     } else if (decision.effect == KAFKA_EFFECT_ANSWER &&
                work->last_stored > queued->earlier_appends) {

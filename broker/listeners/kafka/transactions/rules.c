@@ -125,7 +125,7 @@ static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *s
     return renewal;
 }
 
-// The wish to abort is stored, because it tells the outcome from a time-out. A commit renews the
+// The request to abort is stored, because it tells the outcome from a time-out. A commit renews the
 // epoch with its outcome, and so costs no further record.
 static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input) {

@@ -184,7 +184,7 @@ void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct
     self->request = request;
     rt_list_push_back(&feeds->catch_ups, &self->link);
     rt_timer_init(&self->deadline, feeds->shard->loop, on_deadline, "mqtt.catch_up_deadline");
-    rt_timer_after(&self->deadline, BROKER_REMOTE_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->deadline, BROKER_REMOTE_TIMEOUT_MS * RT_NS_PER_MS);
     rt_timer_init(&self->pause, feeds->shard->loop, barrier_begin, "mqtt.catch_up_pause");
     barrier_begin(&self->pause);
 }

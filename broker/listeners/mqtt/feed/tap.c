@@ -13,8 +13,8 @@ enum {
     MEMORY_WAIT_MS = 10,
     MEMORY_WAITS_MAX = 100,
     BEHIND_MS = 1000,
-    MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
-    CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
+    MISSES_MAX = 6,         // a former owner of the partition also finds a position behind its end
+    CHUNKS_TIMEOUT_S = 300  // for the rest of a message whose producer may have died
 };
 
 static bool is_after(struct mqtt_position a, struct mqtt_position b) {
@@ -162,7 +162,7 @@ static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
     const struct mqtt_position floor = {first.ledger, first.entry - 1, UINT32_MAX};
     if (is_after(floor, tap->floor)) tap->chunks_since_ns = now_ns(tap);
     tap->floor = floor;
-    if (!is_at_end || now_ns(tap) - tap->chunks_since_ns < CHUNKS_PATIENCE_S * RT_NS_PER_S) return;
+    if (!is_at_end || now_ns(tap) - tap->chunks_since_ns < CHUNKS_TIMEOUT_S * RT_NS_PER_S) return;
     broker_entry_decoder_drop_oldest(tap->chunks);
     skipped_count(tap);
 }

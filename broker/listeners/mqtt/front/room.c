@@ -15,8 +15,8 @@ enum {
     ROOM_DIVISOR = 4,
     CHECK_GAP_MS = 2,
     SWEEP_GAP_MS = 1000,
-    SILENCE_MS = 5000,   // of a device with a reservation, while others wait for one
-    PATIENCE_MS = 30000  // of a waiting device, while the tenant's memory is tight
+    SILENCE_MS = 5000,  // of a device with a reservation, while others wait for one
+    TIMEOUT_MS = 30000  // of a waiting device, while the tenant's memory is tight
 };
 
 static struct mqtt_room *room_of(const struct mqtt_conn *conn) {
@@ -101,7 +101,7 @@ static void sweep(struct mqtt_room *room) {
          reason++) {
         rt_list_each_safe (node, &room->waiting[reason]) {
             struct mqtt_conn *conn = rt_container_of(node, struct mqtt_conn, waiting);
-            if (is_older(conn, PATIENCE_MS)) conn_evict(conn, "the tenant's memory is used up");
+            if (is_older(conn, TIMEOUT_MS)) conn_evict(conn, "the tenant's memory is used up");
         }
     }
 }

@@ -10,7 +10,7 @@
 
 // A device that has had unread output for this time loses its next delivery, or its connection, if
 // its tenant's memory is used up. After MQTT_OUTPUT_CHECK_MS it is enough that the memory is tight.
-enum { FULL_PATIENCE_MS = 250, WATCHED_BYTES = 2 << 10 };
+enum { FULL_TIMEOUT_MS = 250, WATCHED_BYTES = 2 << 10 };
 
 static void output_watch(struct mqtt_conn *conn) {
     if (conn->watches_output || rt_conn_queued_bytes(&conn->net.stream) < WATCHED_BYTES) return;
@@ -29,7 +29,7 @@ static void slow_conn_close(struct mqtt_conn *conn) {
 // A shard in another process does not see this one's memory.
 static bool on_deliver(void *owner, const struct mqtt_delivery *delivery) {
     struct mqtt_conn *conn = owner;
-    if (!mqtt_output_is_older(conn, FULL_PATIENCE_MS) ||
+    if (!mqtt_output_is_older(conn, FULL_TIMEOUT_MS) ||
         rt_budget_admits(mqtt_conn_budget(conn), MQTT_USAGE_STEP)) {
         bool is_sent = mqtt_output_delivery(conn, delivery);
         output_watch(conn);

@@ -9,7 +9,7 @@
 #include "runtime/machine.h"
 
 enum {
-    CONNECT_PATIENCE_MS = 10000,
+    CONNECT_TIMEOUT_MS = 10000,
     DRAIN_MS = 2000,
     TRUNK_BYTES_MAX = 8 << 20,
     LOG_BURST = 32,
@@ -92,7 +92,7 @@ static void connect_timer_fire(struct rt_timer *timer) {
     struct mqtt_front_end *end = rt_container_of(timer, struct mqtt_front_end, connect_timer);
     rt_list_each_safe (node, &end->connects) {
         struct mqtt_kept_connect *kept = rt_container_of(node, struct mqtt_kept_connect, link);
-        uint64_t deadline_ns = kept->asked_ns + CONNECT_PATIENCE_MS * RT_NS_PER_MS;
+        uint64_t deadline_ns = kept->asked_ns + CONNECT_TIMEOUT_MS * RT_NS_PER_MS;
         if (deadline_ns > now_ns(end)) return rt_timer_at(timer, deadline_ns);
         connect_give_up(kept->channel);
     }
@@ -340,7 +340,7 @@ static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect
     kept->asked_ns = now_ns(end);
     rt_list_push_back(&end->connects, &kept->link);
     if (!rt_timer_is_armed(&end->connect_timer))
-        rt_timer_after(&end->connect_timer, CONNECT_PATIENCE_MS * RT_NS_PER_MS);
+        rt_timer_after(&end->connect_timer, CONNECT_TIMEOUT_MS * RT_NS_PER_MS);
 }
 
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,

@@ -9,7 +9,7 @@
 enum {
     // Well below the time for claims, since an attempt may hang at a broker that has lost the
     // shard.
-    OPEN_PATIENCE_MS = 4000,
+    OPEN_TIMEOUT_MS = 4000,
     // A move causes a few failures, which are not worth a warning.
     FAILURES_PER_WARNING = 20,
     BATCH_SIZE = 256 << 10,
@@ -127,7 +127,7 @@ static void timer_fire(struct rt_timer *timer) {
     assert(self->state == MQTT_UPLINK_WAITING);
     self->state = MQTT_UPLINK_OPENING;
     self->generation = ++self->all->generation;
-    rt_timer_after(timer, OPEN_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, OPEN_TIMEOUT_MS * RT_NS_PER_MS);
     const uint8_t abilities = MQTT_LINK_KEEPS_STAMPS;
     const struct mqtt_link_call header = {.verb = MQTT_LINK_OPEN, .piece = RT_BYTES(&abilities, 1)};
     call_start(self, header, &self->open);

@@ -23,7 +23,7 @@ enum {
     LEDGER_COST_SHARE = 4,
     STEP_SHARE = 8,  // of `pass_bytes_min`
     COPY_STEP_COUNT = 1024,
-    COPY_PATIENCE_MS = 10000
+    COPY_TIMEOUT_MS = 10000
 };
 
 static uint64_t larger(uint64_t a, uint64_t b) {
@@ -188,7 +188,7 @@ static void copy_step(struct mqtt_waiter *waiter) {
     // Until the pass ends, a replay would have to read the copies.
     self->has_more_to_copy = self->copied_bytes >= self->copy_limit;
     if (self->has_more_to_copy) return images_begin(log);
-    rt_timer_after(&self->timer, COPY_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->timer, COPY_TIMEOUT_MS * RT_NS_PER_MS);
     mqtt_payloads_load(&log->shard, &self->load, oldest, count, on_oldest_loaded);
 }
 

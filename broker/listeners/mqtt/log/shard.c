@@ -73,10 +73,10 @@ void mqtt_shard_count_message(struct mqtt_shard *shard, size_t bytes) {
     broker_own_log_count_message(mqtt_log_of(shard)->machine, bytes);
 }
 
-struct mqtt_log_figures mqtt_shard_figures(const struct mqtt_shard *shard) {
+struct mqtt_log_stats mqtt_shard_stats(const struct mqtt_shard *shard) {
     const struct mqtt_log *log = mqtt_log_of(shard);
     const struct mqtt_batches *batches = &log->batches;
-    return (struct mqtt_log_figures){
+    return (struct mqtt_log_stats){
         .log_bytes = broker_own_log_extent(log->machine, 0).bytes,
         .image_bytes = log->passes.image_bytes,
         .pending_bytes = batches->pending_bytes + batches->messages.size + batches->records.size,

@@ -182,13 +182,13 @@ void mqtt_shard_answer(struct mqtt_shard *shard, struct broker_remote_request *r
 
 // FOR OPERATORS
 
-struct mqtt_log_figures {
+struct mqtt_log_stats {
     uint64_t log_bytes;      // that storage keeps
     uint64_t image_bytes;    // of the last complete pass
     uint64_t pending_bytes;  // added and not stored
     uint64_t payloads, payload_bytes;
     uint64_t passes, copied_bytes, replayed_bytes;  // in this life of the shard
 };
-struct mqtt_log_figures mqtt_shard_figures(const struct mqtt_shard *shard);
+struct mqtt_log_stats mqtt_shard_stats(const struct mqtt_shard *shard);
 
 #endif

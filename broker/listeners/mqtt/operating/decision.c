@@ -29,7 +29,8 @@ static rt_err operation_check(const struct mqtt_job *job, const struct mqtt_acto
 static const char *reason_of(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                              bool is_allowed) {
     const struct broker_role_names names = {.role = actor->role};
-    if (!broker_document_snapshot_overrule(&rules->snapshot, names, actor->standing, RT_EACCESS)) {
+    if (!broker_document_snapshot_overrule(&rules->snapshot, names, actor->access_cache,
+                                           RT_EACCESS)) {
         if (!is_allowed) return "No device may use this name";
         return rules->snapshot.authorizes ? "The role is a superuser" : "Authorization is off";
     }
@@ -39,16 +40,16 @@ static const char *reason_of(const struct mqtt_rules *rules, const struct mqtt_a
 }
 
 static void decision_report(struct mqtt_job *job) {
-    struct broker_standing standing = {
+    struct broker_access_cache access_cache = {
         .host = broker_host_of(json_string_value(json_object_get(job->question, "host")))};
     struct mqtt_actor actor = {.client = mqtt_json_text(job->question, "client"),
                                .role = mqtt_json_text(job->question, "role"),
-                               .standing = &standing};
+                               .access_cache = &access_cache};
     if (!actor.role.size) actor.role = rt_bytes_of(job->server->config->anonymous_role);
     const rt_err err = operation_check(job, &actor);
     if (err == RT_EAGAIN)
         return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The rules cannot be read now");
-    const struct broker_ruling *ruling = &standing.ruling;
+    const struct broker_ruling *ruling = &access_cache.ruling;
     if (!ruling->rule || (ruling->verdict == BROKER_RULES_ALLOW) != !err)
         return mqtt_job_answer(job, json_pack("{s:b,s:s}", "allowed", !err, "reason",
                                               reason_of(job->watch.rules, &actor, !err)));

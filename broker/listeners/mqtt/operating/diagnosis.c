@@ -304,9 +304,9 @@ static void filter_check(json_t *findings, const struct mqtt_rules *rules,
                          const struct mqtt_actor *actor, const char *filter) {
     mapping_check(findings, rules, filter);
     if (!actor) return;
-    actor->standing->ruling = (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+    actor->access_cache->ruling = (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
     if (filter_permission(rules, actor, rt_bytes_of(filter)) == RT_EACCESS)
-        refusal_add(findings, "notPermitted", &actor->standing->ruling, "receive", filter);
+        refusal_add(findings, "notPermitted", &actor->access_cache->ruling, "receive", filter);
 }
 
 // Logins are checked before a shard hears of the device, so only the log knows of a refused one.
@@ -330,12 +330,12 @@ static void explanation_report(struct mqtt_job *job) {
     const json_t *subscriptions = json_object_get(session, "subscriptions");
     const char *topic = text_of(job->question, "topic");
     const struct rt_bytes given_role = mqtt_json_text(job->question, "role");
-    struct broker_standing standing = {.is_absent = true};
+    struct broker_access_cache access_cache = {.is_absent = true};
     const struct mqtt_actor device = {.client = mqtt_json_text(job->question, "clientId"),
                                       .role =
                                           session ? mqtt_json_text(session, "role") : given_role,
                                       .role_list = mqtt_json_text(answer, "roleList"),
-                                      .standing = &standing};
+                                      .access_cache = &access_cache};
     const struct mqtt_actor *actor = session || given_role.size ? &device : NULL;
     const rt_err refusal = actor ? mqtt_check_connect(rules, actor) : RT_OK;
     if (session)
@@ -346,7 +346,7 @@ static void explanation_report(struct mqtt_job *job) {
         finding_add(findings, "otherRole",
                     "The session belongs to another role. End it, or the device is refused.");
     if (refusal == RT_EACCESS)
-        refusal_add(findings, "mayNotConnect", &standing.ruling, "connect with the client id",
+        refusal_add(findings, "mayNotConnect", &access_cache.ruling, "connect with the client id",
                     text_of(job->question, "clientId"));
     if (*topic) filter_check(findings, rules, actor, topic);
     for (size_t i = 0; !*topic && i < json_array_size(subscriptions); i++)

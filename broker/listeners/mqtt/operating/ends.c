@@ -4,7 +4,7 @@
 #include "broker/listeners/mqtt/feed/pages.h"
 #include "broker/listeners/mqtt/feed/partitions.h"
 
-enum { PATIENCE_MS = 5000 };
+enum { TIMEOUT_MS = 5000 };
 
 // The partitions of a topic are asked one after the other.
 struct ends_topic {
@@ -90,7 +90,7 @@ void mqtt_ends_search_start(struct mqtt_ends_search *search, struct broker_servi
     *search = (struct mqtt_ends_search){.ends = json_object(), .done = done, .service = service};
     search->topics = rt_alloc_zero(document->rule_count, sizeof(*search->topics));
     rt_timer_init(&search->deadline, service->loop, on_deadline, "mqtt.ends");
-    rt_timer_after(&search->deadline, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&search->deadline, TIMEOUT_MS * RT_NS_PER_MS);
     for (size_t i = 0; i < document->rule_count; i++) {
         if (document->rules[i].is_read) topic_add(search, &document->rules[i].topic);
     }

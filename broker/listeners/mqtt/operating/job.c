@@ -6,9 +6,9 @@
 #include "broker/listeners/mqtt/log/shard.h"
 
 enum {
-    PATIENCE_MS = 10000,
-    RETRY_MS = PATIENCE_MS - 500,  // so that the last refusal comes before the deadline
-    CATCH_UP_PATIENCE_MS = 3000,
+    TIMEOUT_MS = 10000,
+    RETRY_MS = TIMEOUT_MS - 500,  // so that the last refusal comes before the deadline
+    CATCH_UP_TIMEOUT_MS = 3000,
 };
 
 // LIFE
@@ -67,7 +67,7 @@ static void on_rules(struct mqtt_rules_watch *watch) {
 void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next) {
     job->next = next;
     job->watch.is_fresh = true;
-    rt_timer_after(&job->deadline, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&job->deadline, TIMEOUT_MS * RT_NS_PER_MS);
     mqtt_rules_watch_start(&job->watch, job->server->service, job->space, on_rules);
 }
 
@@ -122,7 +122,7 @@ static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, ui
                                           .prepare = shard_call_prepare,
                                           .answered = on_answer,
                                           .done = asking_finish};
-    rt_timer_after(&job->deadline, PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&job->deadline, TIMEOUT_MS * RT_NS_PER_MS);
     (void)broker_fan_out_start(job->server->service, &job->shards);  // `count` is not 0
 }
 
@@ -158,7 +158,7 @@ void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest) {
                                            .digest = digest,
                                            .done = on_caught_up};
     if (!job->catch_up.shard_count) return mqtt_job_answer(job, NULL);
-    rt_timer_after(&job->deadline, CATCH_UP_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&job->deadline, CATCH_UP_TIMEOUT_MS * RT_NS_PER_MS);
     mqtt_catch_up_start(&job->catch_up, job->server->shards);
 }
 

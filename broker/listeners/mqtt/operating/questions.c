@@ -279,13 +279,13 @@ static json_t *totals_get(const struct question *question) {
 }
 
 static json_t *shard_describe(const struct question *question) {
-    const struct mqtt_log_figures figures = mqtt_shard_figures(question->shard);
+    const struct mqtt_log_stats stats = mqtt_shard_stats(question->shard);
     const struct broker_address *address = question->shard->shards->service->addresses;
     json_t *answer = totals_get(question);
     json_object_set_new(answer, "broker",
                         json_string(address->url ? address->url : address->url_tls));
-    number_set(answer, "logBytes", figures.log_bytes);
-    number_set(answer, "pendingBytes", figures.pending_bytes);
+    number_set(answer, "logBytes", stats.log_bytes);
+    number_set(answer, "pendingBytes", stats.pending_bytes);
     return answer;
 }
 

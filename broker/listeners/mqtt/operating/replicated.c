@@ -7,7 +7,7 @@
 #include "broker/service/manage/steps.h"
 
 struct operation {
-    struct broker_definition_lane *lane;
+    struct broker_definition_worker *worker;
     struct broker_steps steps;
     struct broker_operator_call call;
     struct rt_arena arena;
@@ -15,8 +15,8 @@ struct operation {
 };
 
 static void operation_end(struct operation *self, rt_err err, const char *why) {
-    self->lane->state = NULL;
-    broker_definition_done(self->lane, err, why);
+    self->worker->state = NULL;
+    broker_definition_done(self->worker, err, why);
     rt_arena_fini(&self->arena);
     rt_free(self);
 }
@@ -27,18 +27,18 @@ static void on_refused(struct broker_steps *steps, enum broker_manage_error erro
     operation_end(rt_container_of(steps, struct operation, steps), RT_EFAILED, why);
 }
 
-static struct operation *operation_new(struct broker_definition_lane *lane) {
-    struct operation *self = lane->state = RT_NEW(struct operation);
-    self->lane = lane;
-    self->steps = (struct broker_steps){.service = lane->service,
+static struct operation *operation_new(struct broker_definition_worker *worker) {
+    struct operation *self = worker->state = RT_NEW(struct operation);
+    self->worker = worker;
+    self->steps = (struct broker_steps){.service = worker->service,
                                         .arena = &self->arena,
                                         .is_stopping = &self->is_canceled,
                                         .refused = on_refused};
     return self;
 }
 
-static void lane_close(struct broker_definition_lane *lane) {
-    struct operation *self = lane->state;
+static void worker_close(struct broker_definition_worker *worker) {
+    struct operation *self = worker->state;
     if (!self) return;
     self->is_canceled = true;
     if (!self->call.abandon) return broker_steps_cancel(&self->steps);
@@ -62,18 +62,18 @@ static void on_document(struct broker_steps *steps, rt_err err) {
     if (err) return operation_end(self, err == RT_ENOTFOUND ? RT_OK : err, NULL);
     json_t *document = broker_steps_record(steps);
     if (!document) return;
-    if (json_object_get(document, self->lane->key))
-        self->lane->value = members_of(self->lane->key, document);
+    if (json_object_get(document, self->worker->key))
+        self->worker->value = members_of(self->worker->key, document);
     json_decref(document);
     operation_end(self, RT_OK, NULL);
 }
 
 // A key of the other kind must not pass, since only one of them is replicated by default.
-static void member_read(struct broker_definition_lane *lane, const char *key) {
-    if (strcmp(lane->key, key) != 0) return broker_definition_done(lane, RT_ENOTFOUND, NULL);
-    struct operation *self = operation_new(lane);
-    self->steps.path =
-        rt_arena_print(&self->arena, BROKER_DOCUMENTS_PATH "/%s/" MQTT_DOCUMENT_NAME, lane->space);
+static void member_read(struct broker_definition_worker *worker, const char *key) {
+    if (strcmp(worker->key, key) != 0) return broker_definition_done(worker, RT_ENOTFOUND, NULL);
+    struct operation *self = operation_new(worker);
+    self->steps.path = rt_arena_print(&self->arena, BROKER_DOCUMENTS_PATH "/%s/" MQTT_DOCUMENT_NAME,
+                                      worker->space);
     broker_steps_read_current(&self->steps, on_document);
 }
 
@@ -85,46 +85,46 @@ static void on_stored(struct broker_operator_call *call, enum broker_manage_erro
     operation_end(rt_container_of(call, struct operation, call), error ? RT_EFAILED : RT_OK, why);
 }
 
-static void member_apply(struct broker_definition_lane *lane) {
-    struct operation *self = operation_new(lane);
+static void member_apply(struct broker_definition_worker *worker) {
+    struct operation *self = operation_new(worker);
     self->call = (struct broker_operator_call){
-        .operation = "replication", .space = lane->space, .done = on_stored};
-    struct mqtt_job *job = mqtt_job_new(lane->context, &self->call);
-    mqtt_job_store_members(job, members_of(lane->key, lane->value));
+        .operation = "replication", .space = worker->space, .done = on_stored};
+    struct mqtt_job *job = mqtt_job_new(worker->context, &self->call);
+    mqtt_job_store_members(job, members_of(worker->key, worker->value));
 }
 
 // THE KINDS
 
-static void member_list(struct broker_definition_lane *lane, const char *key) {
-    broker_definition_found(lane, key);
-    broker_definition_done(lane, RT_OK, NULL);
+static void member_list(struct broker_definition_worker *worker, const char *key) {
+    broker_definition_found(worker, key);
+    broker_definition_done(worker, RT_OK, NULL);
 }
 
-static void rules_list(struct broker_definition_lane *lane) {
-    member_list(lane, "rules");
+static void rules_list(struct broker_definition_worker *worker) {
+    member_list(worker, "rules");
 }
 
-static void rules_read(struct broker_definition_lane *lane) {
-    member_read(lane, "rules");
+static void rules_read(struct broker_definition_worker *worker) {
+    member_read(worker, "rules");
 }
 
-static void permissions_list(struct broker_definition_lane *lane) {
-    member_list(lane, "permissions");
+static void permissions_list(struct broker_definition_worker *worker) {
+    member_list(worker, "permissions");
 }
 
-static void permissions_read(struct broker_definition_lane *lane) {
-    member_read(lane, "permissions");
+static void permissions_read(struct broker_definition_worker *worker) {
+    member_read(worker, "permissions");
 }
 
 void mqtt_replicated_kinds_register(struct mqtt_server *server) {
     static const struct broker_definition_kind kinds[] = {{.name = MQTT_RULES_KIND,
-                                                           .close = lane_close,
+                                                           .close = worker_close,
                                                            .list = rules_list,
                                                            .read = rules_read,
                                                            .apply = member_apply},
                                                           {.name = MQTT_PERMISSIONS_KIND,
                                                            .is_optional = true,
-                                                           .close = lane_close,
+                                                           .close = worker_close,
                                                            .list = permissions_list,
                                                            .read = permissions_read,
                                                            .apply = member_apply}};

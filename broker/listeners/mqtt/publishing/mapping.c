@@ -5,9 +5,9 @@
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
 
-// The patience outlasts a failover. After it, a topic that takes no messages or a shard that is
+// The timeout outlasts a failover. After it, a topic that takes no messages or a shard that is
 // stuck no longer holds up the namespace, and the order is given up.
-enum { VALUE_BITS = 32, PATIENCE_S = 60 };
+enum { VALUE_BITS = 32, TIMEOUT_S = 60 };
 
 struct mqtt_used_mapping {
     UT_hash_handle hh;
@@ -65,7 +65,7 @@ void mqtt_mappings_free(struct mqtt_publishing *self) {
 
 void mqtt_mapping_fini(struct mqtt_mapping *mapping) {
     mqtt_catch_up_abandon(&mapping->catch_up);
-    rt_timer_cancel(&mapping->patience);
+    rt_timer_cancel(&mapping->timeout);
 }
 
 static void waiting_end(struct mqtt_mapping *self) {
@@ -78,8 +78,8 @@ static void on_caught_up(struct mqtt_catch_up *catch_up) {
     waiting_end(rt_container_of(catch_up, struct mqtt_mapping, catch_up));
 }
 
-static void on_patience_over(struct rt_timer *timer) {
-    struct mqtt_mapping *self = rt_container_of(timer, struct mqtt_mapping, patience);
+static void on_timeout(struct rt_timer *timer) {
+    struct mqtt_mapping *self = rt_container_of(timer, struct mqtt_mapping, timeout);
     const struct mqtt_publisher *publisher = self->publisher;
     rt_log_warn("mqtt",
                 "new rules or partitions are used although earlier messages are not stored or "
@@ -94,7 +94,7 @@ void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publ
     uint64_t hash = rt_siphash(rt_siphash(0, 0, rt_buf_bytes(&publisher->space)), 0, topic);
     mapping->publisher = publisher;
     mapping->key = (uint32_t)((hash | MQTT_MAPPING_BIT) >> VALUE_BITS);
-    rt_timer_init(&mapping->patience, publisher->shard->loop, on_patience_over, "mqtt.mapping");
+    rt_timer_init(&mapping->timeout, publisher->shard->loop, on_timeout, "mqtt.mapping");
 }
 
 // Shards answer only while they have the rules of the call.
@@ -120,13 +120,13 @@ bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value) {
     }
     if (mapping->used->value != value) return false;
     mapping->may_change = false;
-    if (rt_timer_is_armed(&mapping->patience)) mqtt_mapping_fini(mapping);  // it has changed back
+    if (rt_timer_is_armed(&mapping->timeout)) mqtt_mapping_fini(mapping);  // it has changed back
     return true;
 }
 
 void mqtt_mapping_change(struct mqtt_mapping *mapping, bool is_drained) {
-    if (!rt_timer_is_armed(&mapping->patience))
-        rt_timer_after(&mapping->patience, PATIENCE_S * RT_NS_PER_S);
+    if (!rt_timer_is_armed(&mapping->timeout))
+        rt_timer_after(&mapping->timeout, TIMEOUT_S * RT_NS_PER_S);
     if (is_drained) return catch_up_ensure(mapping);
     mapping->publisher->awaits_results = true;
 }

@@ -169,7 +169,7 @@ static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, v
 static void mapping_inspect(const struct mqtt_mapping *mapping, struct rt_bytes name,
                             mqtt_blocked_fn *visit, void *context) {
     struct rt_buf text = {0};
-    if (!rt_timer_is_armed(&mapping->patience)) return;
+    if (!rt_timer_is_armed(&mapping->timeout)) return;
     rt_buf_append(&text, name);
     rt_buf_append(&text, RT_BYTES("", 1));
     visit(context, (const char *)text.data,

@@ -53,7 +53,7 @@ struct mqtt_mapping {
     uint32_t key;
     const struct mqtt_used_mapping *used;  // NULL: not looked up yet
     struct mqtt_catch_up catch_up;
-    struct rt_timer patience;  // armed while messages wait for a change
+    struct rt_timer timeout;   // armed while messages wait for a change
     bool may_change;           // and no message has passed since
 };
 

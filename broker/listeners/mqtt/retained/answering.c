@@ -200,7 +200,7 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
     rt_list_push_back(&retained->answerings, &self->link);
     rt_timer_init(&self->retry, retained->shard->loop, turn_await, "mqtt.retained_memory");
     rt_timer_init(&self->deadline, retained->shard->loop, deadline_fire, "mqtt.retained_deadline");
-    rt_timer_after(&self->deadline, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->deadline, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
     positions_await(&self->wait);
 }
 

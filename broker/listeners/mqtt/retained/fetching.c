@@ -336,7 +336,7 @@ static void channel_fire(struct rt_timer *timer) {
     rt_write_bytes(&w, rt_buf_bytes(&retained->scratch));
     self->call = (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_answer};
     mqtt_shard_call(retained->shard->shards, self->shard, MQTT_PART_RETAINED, &self->call);
-    rt_timer_after(timer, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
     rt_buf_fini(&bytes);
 }
 

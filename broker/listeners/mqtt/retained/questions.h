@@ -9,7 +9,7 @@ enum {
     MQTT_QUESTIONS_VERSION = 1,
     MQTT_QUESTION_OF_ROOM = 0x80,  // in place of the version: the call is one of room.c
     MQTT_QUESTIONS_MAX = 256,      // in a call
-    MQTT_QUESTIONS_PATIENCE_MS = 10000,
+    MQTT_QUESTIONS_TIMEOUT_MS = 10000,
     MQTT_RETAINED_PAGE_BYTES = 256 << 10
 };
 

@@ -129,7 +129,7 @@ void mqtt_retained_room_serve(struct mqtt_retained *retained,
     *self = (struct room_answer){.space = space, .request = request, .topic = topic};
     rt_list_push_back(&retained->room_answers, &self->link);
     rt_timer_init(&self->deadline, retained->shard->loop, answer_give_up, "mqtt.room_deadline");
-    rt_timer_after(&self->deadline, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->deadline, MQTT_QUESTIONS_TIMEOUT_MS * RT_NS_PER_MS);
     mqtt_feed_barrier(mqtt_feed_of(retained->shard, name), &topic, 1, &self->barrier, answer_send);
 }
 

@@ -9,7 +9,7 @@ static struct broker_role_names names_of(const struct mqtt_actor *actor) {
 
 static rt_err access_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                            const struct broker_access *access) {
-    return broker_document_snapshot_check(&rules->snapshot, names_of(actor), actor->standing,
+    return broker_document_snapshot_check(&rules->snapshot, names_of(actor), actor->access_cache,
                                           access);
 }
 
@@ -67,8 +67,8 @@ static rt_err name_check(const struct mqtt_rules *rules, const struct mqtt_actor
                                                       .operation = operation,
                                                       .name = name,
                                                       .client = actor->client}};
-    const enum broker_verdict lines =
-        broker_document_snapshot_ask(&rules->snapshot, names_of(actor), actor->standing, &access);
+    const enum broker_verdict lines = broker_document_snapshot_ask(
+        &rules->snapshot, names_of(actor), actor->access_cache, &access);
     const enum broker_verdict patterns = patterns_ask(rules, actor, operation, name);
     if (lines == BROKER_RULES_DENY || patterns == BROKER_RULES_DENY) return RT_EACCESS;
     if (lines == BROKER_RULES_UNKNOWN) return RT_EAGAIN;
@@ -160,7 +160,7 @@ static bool is_superuser(const struct mqtt_rules *rules, const struct mqtt_actor
 
 static rt_err overruled(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                         rt_err err) {
-    return broker_document_snapshot_overrule(&rules->snapshot, names_of(actor), actor->standing,
+    return broker_document_snapshot_overrule(&rules->snapshot, names_of(actor), actor->access_cache,
                                              err);
 }
 

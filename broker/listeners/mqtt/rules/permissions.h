@@ -15,7 +15,7 @@ struct mqtt_actor {
     // has; empty: none. A session stores it beside its role.
     struct rt_bytes role_list;
     // NULL in a front: only patterns and grants count, and no stored rule or user.
-    struct broker_standing *standing;
+    struct broker_access_cache *access_cache;
 };
 
 // Whether every device may connect, subscribe and receive, because authorization is off.
@@ -23,7 +23,7 @@ bool mqtt_rules_allow_all(const struct mqtt_rules *rules);
 // Whether the name's rule refuses every device for now, whatever its permissions.
 bool mqtt_name_is_suspended(const struct mqtt_rules *rules, struct rt_bytes name);
 
-// RT_EACCESS: refused. RT_EAGAIN, only with a standing: the stored rules are not known.
+// RT_EACCESS: refused. RT_EAGAIN, only with an access cache: the stored rules are not known.
 
 rt_err mqtt_check_connect(const struct mqtt_rules *rules, const struct mqtt_actor *actor);
 // Also for a will, when it is due. Even without authorization it refuses reserved names

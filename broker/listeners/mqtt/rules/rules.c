@@ -10,10 +10,10 @@
 static rt_err setter_check(const struct mqtt_rules *rules, struct broker_role_names setter,
                            const struct mqtt_rule *rule, enum broker_action action) {
     const struct broker_access access = mqtt_rule_access(rule, action);
-    struct broker_standing standing = {0};
+    struct broker_access_cache access_cache = {0};
     if (!rules->snapshot.authorizes) return RT_OK;
-    rt_err err = broker_document_snapshot_check(&rules->snapshot, setter, &standing, &access);
-    return broker_document_snapshot_overrule(&rules->snapshot, setter, &standing, err);
+    rt_err err = broker_document_snapshot_check(&rules->snapshot, setter, &access_cache, &access);
+    return broker_document_snapshot_overrule(&rules->snapshot, setter, &access_cache, err);
 }
 
 // RT_EACCESS: the rule is suspended. A rule within the tenant outlasts its setter, since every

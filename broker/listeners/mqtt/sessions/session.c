@@ -288,7 +288,7 @@ void mqtt_session_free(struct mqtt_sessions *sessions, struct mqtt_session *sess
     rt_free(session->received);
     rt_free(session->roles);
     rt_free(session->dropped);
-    if (session->standing) session->space->memory_bytes -= sizeof(*session->standing);
-    rt_free(session->standing);
+    if (session->access_cache) session->space->memory_bytes -= sizeof(*session->access_cache);
+    rt_free(session->access_cache);
     rt_free(session);
 }

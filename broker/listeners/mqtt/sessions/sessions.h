@@ -104,7 +104,7 @@ struct mqtt_session {
     uint64_t owner_since_ms;
 
     struct rt_timer timer;             // not stored, like the next three
-    struct broker_standing *standing;  // NULL: no permission has been checked
+    struct broker_access_cache *access_cache;  // NULL: no permission has been checked
     uint64_t unclaimed_ns;             // since when the connection has no attachment
     uint32_t *dropped;                 // counts by enum mqtt_drop
 

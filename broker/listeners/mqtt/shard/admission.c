@@ -7,12 +7,12 @@
 enum {
     // The front of an unclaimed connection may still have its DISCONNECT, which cancels the will.
     // So a successor waits until the connection has been unclaimed for this time.
-    CLAIM_PATIENCE_MS = 2000,
+    CLAIM_TIMEOUT_MS = 2000,
     CLAIM_CHECK_MS = 50,
-    LOGIN_PATIENCE_MS = 2000,  // for a new password, which the front may know before this broker
-    CLOCK_DOUBT_MS = 30000,    // the time of a CONNECT is off by its way, and by the skew of clocks
-    SMALL_WILL_BYTES = 1024,   // a full shard still accepts this from a returning device
-    TAKEOVER_BURST_S = 10      // a client id may use up the take-overs of so many seconds at once
+    LOGIN_TIMEOUT_MS = 2000,  // for a new password, which the front may know before this broker
+    CLOCK_DOUBT_MS = 30000,   // the time of a CONNECT is off by its way, and by the skew of clocks
+    SMALL_WILL_BYTES = 1024,  // a full shard still accepts this from a returning device
+    TAKEOVER_BURST_S = 10     // a client id may use up the take-overs of so many seconds at once
 };
 
 struct mqtt_admission {
@@ -223,7 +223,7 @@ static bool predecessor_may_act(const struct mqtt_engine *engine,
     if (!session || !session->is_connected || session->attachment) return false;
     return mqtt_shard_awaits_former_owner(engine->shard) ||
            (session->will && rt_loop_now(engine->shard->loop) <
-                                 session->unclaimed_ns + CLAIM_PATIENCE_MS * RT_NS_PER_MS);
+                                 session->unclaimed_ns + CLAIM_TIMEOUT_MS * RT_NS_PER_MS);
 }
 
 // ACCEPTING
@@ -292,10 +292,10 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
 static bool login_confirm(struct mqtt_admission *admission) {
     const struct mqtt_server *server = admission->conn->engine->server;
     struct mqtt_session_connect *connect = &admission->connect;
-    struct broker_standing standing = {.password_id = admission->password_id};
+    struct broker_access_cache access_cache = {.password_id = admission->password_id};
     struct broker_removal removal;
     if (!server->config->authenticates) return true;
-    if (broker_standing_check_login(server->service, &standing, connect->role) ||
+    if (broker_access_cache_check_login(server->service, &access_cache, connect->role) ||
         broker_removal_find(broker_service_tables(server->service), connect->role, &removal))
         return false;
     connect->owner_since_ms = (uint64_t)removal.ms + 1;
@@ -307,7 +307,7 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     if (mqtt_attachment_awaits_room(conn)) return;
     const bool lacks_login = !login_confirm(admission);
     if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
-                           admission->opened_ns + LOGIN_PATIENCE_MS * RT_NS_PER_MS)
+                           admission->opened_ns + LOGIN_TIMEOUT_MS * RT_NS_PER_MS)
         return rt_timer_after(&admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);
     // The front's copy of the users or this broker's lags, so the device should try again.
     conn->answer.code = lacks_login ? PROTO_MQTT_SERVER_UNAVAILABLE : permission_refusal(conn);

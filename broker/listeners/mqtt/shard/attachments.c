@@ -6,7 +6,7 @@ enum {
     UNTIMED_ATTACHMENTS = 8,  // between two looks at the clock
     PEER_BYTES = 128,
     // The held requests of a closed connection delay its end and its will no longer than this.
-    LAST_REQUESTS_PATIENCE_S = 10
+    LAST_REQUESTS_TIMEOUT_S = 10
 };
 
 static size_t attachment_bytes(const struct mqtt_attachment *conn) {
@@ -68,7 +68,7 @@ static void advance_open(struct mqtt_attachment *conn) {
     } else if (rt_list_is_empty(&conn->held)) {
         mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_SUCCESS);
     } else if (!rt_timer_is_armed(&conn->session->timer)) {
-        rt_timer_after(&conn->session->timer, LAST_REQUESTS_PATIENCE_S * RT_NS_PER_S);
+        rt_timer_after(&conn->session->timer, LAST_REQUESTS_TIMEOUT_S * RT_NS_PER_S);
     }
 }
 

@@ -9,38 +9,38 @@ static void address_copy(const struct mqtt_attachment *conn, char text[UINT8_MAX
              conn ? (const char *)conn->address : "");
 }
 
-static struct broker_standing standing_of(const struct mqtt_attachment *conn) {
+static struct broker_access_cache access_cache_of(const struct mqtt_attachment *conn) {
     char address[UINT8_MAX + 1];
     address_copy(conn, address);
-    return (struct broker_standing){.host = broker_host_of(address),
-                                    .password_id = conn ? conn->password_id : 0};
+    return (struct broker_access_cache){.host = broker_host_of(address),
+                                        .password_id = conn ? conn->password_id : 0};
 }
 
 void mqtt_session_forget_checks(struct mqtt_session *session) {
     if (!session->space->served->engine->server->config->authorizes) return;
-    if (!session->standing) {
-        session->standing = RT_NEW(struct broker_standing);
-        session->space->memory_bytes += sizeof(*session->standing);
+    if (!session->access_cache) {
+        session->access_cache = RT_NEW(struct broker_access_cache);
+        session->space->memory_bytes += sizeof(*session->access_cache);
     }
-    *session->standing = standing_of(session->attachment);
+    *session->access_cache = access_cache_of(session->attachment);
 }
 
 static struct mqtt_actor actor_of(struct mqtt_session *session, bool is_absent) {
     struct mqtt_actor actor = mqtt_session_actor(session);
-    if (!session->standing) mqtt_session_forget_checks(session);
-    actor.standing = session->standing;
-    if (actor.standing) {
-        actor.standing->is_absent = is_absent;
-        actor.standing->ruling.rule = NULL;
+    if (!session->access_cache) mqtt_session_forget_checks(session);
+    actor.access_cache = session->access_cache;
+    if (actor.access_cache) {
+        actor.access_cache->is_absent = is_absent;
+        actor.access_cache->ruling.rule = NULL;
     }
     return actor;
 }
 
 bool mqtt_attachment_lacks_login(struct mqtt_attachment *conn, struct rt_bytes role) {
-    struct broker_standing first = {.password_id = conn->password_id};
-    return conn->password_id &&
-           broker_standing_check_login(conn->engine->server->service,
-                                       conn->session ? conn->session->standing : &first, role);
+    struct broker_access_cache first = {.password_id = conn->password_id};
+    return conn->password_id && broker_access_cache_check_login(
+                                    conn->engine->server->service,
+                                    conn->session ? conn->session->access_cache : &first, role);
 }
 
 // The rules of a removed user are gone, or soon will be. The woken attachment ends its connection.
@@ -55,10 +55,11 @@ static bool awaits_close(struct mqtt_attachment *conn, const struct mqtt_actor *
 // The stored will names its user, whose rules are removed with it. Any password will do.
 static bool will_lacks_user(const struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
-    struct broker_standing any = {.password_id = 1};
+    struct broker_access_cache any = {.password_id = 1};
     if (!session->will || !server->config->authorizes) return false;
     const struct rt_bytes user = mqtt_will_message(session->will).role;
-    return user.size && broker_standing_check_login(server->service, &any, user) == RT_ENOTFOUND;
+    return user.size &&
+           broker_access_cache_check_login(server->service, &any, user) == RT_ENOTFOUND;
 }
 
 // `conn` is NULL for a will.
@@ -69,19 +70,20 @@ static void denial_report(const struct mqtt_served_space *served,
     char address[UINT8_MAX + 1];
     address_copy(conn, address);
     mqtt_count(server, MQTT_STATISTIC_DENIED, 1);
-    if (actor->standing)
-        broker_standing_audit(server->service, actor->standing, actor->role, served->space->name,
-                              (struct broker_audit_event){.peer = address,
-                                                          .protocol = MQTT_LISTENER,
-                                                          .action = action,
-                                                          .resource = resource});
+    if (actor->access_cache)
+        broker_access_cache_audit(server->service, actor->access_cache, actor->role,
+                                  served->space->name,
+                                  (struct broker_audit_event){.peer = address,
+                                                              .protocol = MQTT_LISTENER,
+                                                              .action = action,
+                                                              .resource = resource});
 }
 
 rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_actor actor,
                                      struct rt_bytes will_name) {
     if (conn->served->allows_all) return RT_OK;
-    struct broker_standing standing = standing_of(conn);
-    actor.standing = &standing;
+    struct broker_access_cache access_cache = access_cache_of(conn);
+    actor.access_cache = &access_cache;
     rt_err err = mqtt_check_connect(conn->served->watch.rules, &actor);
     if (err == RT_EACCESS) denial_report(conn->served, conn, &actor, "connect", actor.client);
     if (err || !will_name.size) return err;

@@ -3,11 +3,11 @@
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum { LIST_SLOTS_MAX = 32768 };  // that one call looks at
-enum { PATIENCE_S = 10 };
+enum { TIMEOUT_S = 10 };
 
 static bool has_stopped_acknowledging(const struct mqtt_attachment *conn) {
     return (conn->sent || conn->loans || conn->releases) &&
-           mqtt_attachment_now_s(conn) - conn->awaited_s > PATIENCE_S;
+           mqtt_attachment_now_s(conn) - conn->awaited_s > TIMEOUT_S;
 }
 
 static enum mqtt_hindrance hindrance_of(const struct mqtt_session *session) {

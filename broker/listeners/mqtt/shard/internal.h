@@ -49,7 +49,7 @@ struct mqtt_engine {
     struct mqtt_overflow overflows[MQTT_OVERFLOWS_MAX];  // the latest, for operators
     unsigned next_overflow;
 
-    struct rt_list standings;  // of migration.c
+    struct rt_list access_caches;  // of migration.c
     struct broker_gap_source gaps;
 };
 
@@ -319,13 +319,13 @@ void mqtt_routing_announce(const struct mqtt_served_space *served,
                            const struct mqtt_message *message);
 void mqtt_routing_close(struct mqtt_engine *engine);
 
-// sys_topics.c: the figures of a namespace below $SYS
+// sys_topics.c: the statistics of a namespace below $SYS
 #define MQTT_SYS_HANDLER "mqtt.sys"
-void mqtt_sys_serve(struct broker_remote_request *request);  // the figures of one shard
+void mqtt_sys_serve(struct broker_remote_request *request);  // the statistics of one shard
 void mqtt_sys_want(struct mqtt_served_space *served);        // a connected device has such a filter
 // The same for a filter that is about to be stored. If it returns true, the attachment is woken
-// when the first figures have come, or within a second.
-bool mqtt_sys_awaits_figures(struct mqtt_attachment *conn);
+// when the first statistics have come, or within a second.
+bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn);
 // Sends the present values as retained messages.
 void mqtt_sys_greet(struct mqtt_attachment *conn, struct rt_bytes filter);
 void mqtt_sys_close(struct mqtt_served_space *served);
@@ -366,7 +366,7 @@ void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, 
 void mqtt_space_quota_open(struct mqtt_served_space *served);
 
 // migration.c: standby namespaces of release 0.4
-enum { MQTT_STANDING_RECORD = 64 };
+enum { MQTT_STANDBY_STATE_RECORD = 64 };
 rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body);
 void mqtt_migration_start(struct mqtt_engine *engine);  // before the timers of sessions start
 void mqtt_migration_write_images(struct mqtt_engine *engine);

@@ -1,9 +1,9 @@
 // Turns what release 0.4 has stored for a standby namespace into ordinary sessions.
 //
-// Record 64, the standing, has the namespace, a duty (a byte), an epoch, the series with which the
-// shard has handed its sessions over (0: it has not), and fields that are ignored. A standing
-// without a duty is stored together with the changed sessions, so they change only once. It stays
-// until the topic that carried the copies is deleted.
+// Record 64, the standby state, has the namespace, a duty (a byte), an epoch, the series with which
+// the shard has handed its sessions over (0: it has not), and fields that are ignored. A standby
+// state without a duty is stored together with the changed sessions, so they change only once. It
+// stays until the topic that carried the copies is deleted.
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "broker/names/internal_clients.h"
 #include "broker/service/manage/manage.h"
@@ -12,7 +12,7 @@
 enum duty { DUTY_NONE, DUTY_LEADS, DUTY_FOLLOWS };
 enum { RETRY_MS = 2000 };
 
-struct standing {
+struct access_cache {
     struct rt_list link;
     struct mqtt_engine *engine;  // NULL: the shard has closed, and the deletion is under way
     struct mqtt_space *space;
@@ -22,14 +22,14 @@ struct standing {
     struct rt_timer retry;
 };
 
-static struct standing *standing_at(struct rt_list *node) {
-    return rt_container_of(node, struct standing, link);
+static struct access_cache *standby_state_at(struct rt_list *node) {
+    return rt_container_of(node, struct access_cache, link);
 }
 
 // THE TOPIC
 
 static void on_deleted(struct broker_manage_request *request) {
-    struct standing *self = rt_container_of(request, struct standing, deletion);
+    struct access_cache *self = rt_container_of(request, struct access_cache, deletion);
     const enum broker_manage_error error = request->result.error;
     const bool remains = self->engine && error && error != BROKER_MANAGE_NOT_FOUND;
     if (remains && rt_log_allows(&self->engine->log_limit, MQTT_LISTENER))
@@ -45,7 +45,7 @@ static void on_deleted(struct broker_manage_request *request) {
 }
 
 static void topic_delete(struct rt_timer *timer) {
-    struct standing *self = rt_container_of(timer, struct standing, retry);
+    struct access_cache *self = rt_container_of(timer, struct access_cache, retry);
     struct broker_principal principal;
     struct rt_buf name = {0};
     rt_buf_print(&name, "persistent://%.*s/" BROKER_SESSIONS_TOPIC, (int)self->space->name.size,
@@ -65,15 +65,15 @@ static void topic_delete(struct rt_timer *timer) {
 
 // THE RECORD
 
-static struct standing *standing_of(struct mqtt_engine *engine, struct mqtt_space *space) {
-    rt_list_each (node, &engine->standings) {
-        if (standing_at(node)->space == space) return standing_at(node);
+static struct access_cache *standby_state_of(struct mqtt_engine *engine, struct mqtt_space *space) {
+    rt_list_each (node, &engine->access_caches) {
+        if (standby_state_at(node)->space == space) return standby_state_at(node);
     }
-    struct standing *self = RT_NEW(struct standing);
+    struct access_cache *self = RT_NEW(struct access_cache);
     self->engine = engine;
     self->space = space;
     rt_timer_init(&self->retry, engine->shard->loop, topic_delete, "mqtt.migration");
-    rt_list_push_back(&engine->standings, &self->link);
+    rt_list_push_back(&engine->access_caches, &self->link);
     return self;
 }
 
@@ -85,14 +85,15 @@ rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body) {
     const bool has_handed_over = rt_read_varint(&r) != 0;
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(name) || duty > DUTY_FOLLOWS)
         return RT_ECORRUPT;
-    struct standing *self = standing_of(engine, mqtt_sessions_space(&engine->sessions, name));
+    struct access_cache *self =
+        standby_state_of(engine, mqtt_sessions_space(&engine->sessions, name));
     self->duty = (enum duty)duty;
     self->has_handed_over = has_handed_over;
     return RT_OK;
 }
 
 // It has all nine fields, since the shard may return to a broker of 0.4 during the upgrade.
-static void empty_standing_write(const struct standing *self, struct rt_writer *w) {
+static void empty_standby_state_write(const struct access_cache *self, struct rt_writer *w) {
     static const uint8_t fields[9];
     broker_sized_write(w, self->space->name);
     rt_write_bytes(w, RT_BYTES(fields, sizeof(fields)));
@@ -100,16 +101,17 @@ static void empty_standing_write(const struct standing *self, struct rt_writer *
 }
 
 void mqtt_migration_write_images(struct mqtt_engine *engine) {
-    rt_list_each (node, &engine->standings)
-        empty_standing_write(standing_at(node), mqtt_image_begin(engine->shard, MQTT_PART_SESSIONS,
-                                                                 MQTT_STANDING_RECORD));
+    rt_list_each (node, &engine->access_caches)
+        empty_standby_state_write(
+            standby_state_at(node),
+            mqtt_image_begin(engine->shard, MQTT_PART_SESSIONS, MQTT_STANDBY_STATE_RECORD));
 }
 
 // THE SESSIONS
 
 // The original of a copy publishes the will. The other cluster may have got the PUBREL for a
 // received id, and may have served the device with any packet id unless this one was leading.
-static void session_migrate(const struct standing *self, struct mqtt_session *session) {
+static void session_migrate(const struct access_cache *self, struct mqtt_session *session) {
     struct mqtt_sessions *sessions = &self->engine->sessions;
     if (self->duty == DUTY_FOLLOWS && session->will) mqtt_record_clear_will(sessions, session);
     if (self->duty == DUTY_FOLLOWS || self->has_handed_over)
@@ -118,27 +120,27 @@ static void session_migrate(const struct standing *self, struct mqtt_session *se
         mqtt_record_remove_all_ids(sessions, session);
 }
 
-static void space_migrate(struct standing *self) {
+static void space_migrate(struct access_cache *self) {
     const struct mqtt_sessions *sessions = &self->engine->sessions;
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
         if (session && session->space == self->space) session_migrate(self, session);
     }
-    empty_standing_write(
-        self, mqtt_record_begin(self->engine->shard, MQTT_PART_SESSIONS, MQTT_STANDING_RECORD));
+    empty_standby_state_write(self, mqtt_record_begin(self->engine->shard, MQTT_PART_SESSIONS,
+                                                      MQTT_STANDBY_STATE_RECORD));
 }
 
 void mqtt_migration_start(struct mqtt_engine *engine) {
-    rt_list_each (node, &engine->standings) {
-        struct standing *self = standing_at(node);
+    rt_list_each (node, &engine->access_caches) {
+        struct access_cache *self = standby_state_at(node);
         if (self->duty) space_migrate(self);
         rt_timer_after(&self->retry, 0);
     }
 }
 
 void mqtt_migration_close(struct mqtt_engine *engine) {
-    for (struct rt_list *node; (node = rt_list_pop_front(&engine->standings));) {
-        struct standing *self = standing_at(node);
+    for (struct rt_list *node; (node = rt_list_pop_front(&engine->access_caches));) {
+        struct access_cache *self = standby_state_at(node);
         rt_timer_cancel(&self->retry);
         self->engine = NULL;
         if (!self->is_deleting) rt_free(self);

@@ -27,9 +27,9 @@ void mqtt_shard_module_open(struct mqtt_server *server) {
     struct broker_remote_handler links = {
         .name = MQTT_LINK_HANDLER, .machines = shards->machines, .run = link_serve};
     broker_remote_handler_add(server->service, &links);
-    struct broker_remote_handler figures = {
+    struct broker_remote_handler stats = {
         .name = MQTT_SYS_HANDLER, .machines = shards->machines, .run = mqtt_sys_serve};
-    broker_remote_handler_add(server->service, &figures);
+    broker_remote_handler_add(server->service, &stats);
 }
 
 void mqtt_shard_module_close(struct mqtt_server *server, struct rt_task *closed) {

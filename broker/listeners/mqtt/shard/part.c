@@ -52,13 +52,13 @@ static void *part_open(struct mqtt_shard *shard) {
     rt_machine_entropy(rt_loop_machine(shard->loop), &engine->sessions.seed,
                        sizeof(engine->sessions.seed));
     rt_list_init(&engine->storing);
-    rt_list_init(&engine->standings);
+    rt_list_init(&engine->access_caches);
     return engine;
 }
 
 static rt_err part_apply(void *state, uint8_t type, struct rt_bytes body) {
     struct mqtt_engine *engine = state;
-    if (type == MQTT_STANDING_RECORD) return mqtt_migration_apply(engine, body);
+    if (type == MQTT_STANDBY_STATE_RECORD) return mqtt_migration_apply(engine, body);
     return mqtt_sessions_apply(&engine->sessions, type, body);
 }
 

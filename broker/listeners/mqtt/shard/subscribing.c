@@ -9,7 +9,7 @@ enum {
     FILTER_BYTES_MAX = 2 << 20,  // of all filters of a session
     // Many programs expect retained messages right behind SUBACK, so it waits for the first ones.
     // It waits no longer than this for other shards.
-    RETAINED_PATIENCE_MS = 1000,
+    RETAINED_TIMEOUT_MS = 1000,
     UNTIMED_CHANGES = 8,  // between two looks at the clock
     KEPT_OPTIONS = PROTO_MQTT_OPTION_NO_LOCAL | PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED
 };
@@ -43,7 +43,7 @@ struct mqtt_subscribing {
     bool is_waiting;  // for the barrier or a group
     struct mqtt_feed_wait barrier;
     struct mqtt_group_wait group_wait;
-    struct rt_timer patience;
+    struct rt_timer timeout;
 };
 
 static bool has_room_for(const struct mqtt_attachment *conn, struct rt_bytes filter,
@@ -126,7 +126,7 @@ static bool await_groups(struct mqtt_subscribing *op) {
 static bool await_sys(struct mqtt_subscribing *op) {
     for (size_t i = 0; op->subscribes && i < op->count; i++) {
         if (!op->codes[i] && mqtt_filter_is_of_sys(op->changes[i].filter))
-            return !mqtt_sys_awaits_figures(op->conn);
+            return !mqtt_sys_awaits_stats(op->conn);
     }
     return true;
 }
@@ -192,17 +192,17 @@ static bool store_changes(struct mqtt_subscribing *op) {
         mqtt_attachment_wake(conn);
         return false;
     }
-    if (op->subscribes) rt_timer_after(&op->patience, RETAINED_PATIENCE_MS * RT_NS_PER_MS);
+    if (op->subscribes) rt_timer_after(&op->timeout, RETAINED_TIMEOUT_MS * RT_NS_PER_MS);
     return true;
 }
 
-static void patience_ended(struct rt_timer *timer) {
-    mqtt_attachment_wake(rt_container_of(timer, struct mqtt_subscribing, patience)->conn);
+static void timed_out(struct rt_timer *timer) {
+    mqtt_attachment_wake(rt_container_of(timer, struct mqtt_subscribing, timeout)->conn);
 }
 
 static bool await_retained(struct mqtt_subscribing *op) {
     mqtt_scanning_advance(op->conn);
-    return !op->conn->scanning || !rt_timer_is_armed(&op->patience);
+    return !op->conn->scanning || !rt_timer_is_armed(&op->timeout);
 }
 
 // THE OPERATION
@@ -223,7 +223,7 @@ struct mqtt_subscribing *mqtt_subscribing_new(struct mqtt_attachment *conn,
         op->bytes += MQTT_FILTER_REQUEST_BYTES + request->filters[i].filter.size;
     }
     mqtt_usage_add(&conn->served->requests, op->bytes);
-    rt_timer_init(&op->patience, conn->engine->shard->loop, patience_ended, "mqtt.subscribe");
+    rt_timer_init(&op->timeout, conn->engine->shard->loop, timed_out, "mqtt.subscribe");
     return op;
 }
 
@@ -245,7 +245,7 @@ struct rt_bytes mqtt_subscribing_codes(const struct mqtt_subscribing *op) {
 void mqtt_subscribing_free(struct mqtt_subscribing *op) {
     if (op->holds_deliveries) op->conn->subacks--;
     mqtt_usage_remove(&op->conn->served->requests, op->bytes);
-    rt_timer_cancel(&op->patience);
+    rt_timer_cancel(&op->timeout);
     mqtt_feed_wait_abandon(&op->barrier);
     mqtt_group_wait_abandon(&op->group_wait);
     for (size_t i = 0; i < op->count; i++) {

@@ -1,4 +1,4 @@
-// The figures of a namespace, under Mosquitto's names below $SYS. A shard with a connected
+// The statistics of a namespace, under Mosquitto's names below $SYS. A shard with a connected
 // subscriber asks all shards for theirs in rounds, and sends the sums that have changed. Nothing is
 // stored. A round that lacks an answer leaves the sums as they were.
 #include <inttypes.h>
@@ -12,12 +12,12 @@
 enum {
     ROUND_MS = 10000,  // Mosquitto's sys_interval
     RETRY_MS = 5000,
-    FIRST_PATIENCE_MS = 1000,
+    FIRST_TIMEOUT_MS = 1000,
     TEXT_SIZE = 128
 };
 
-// A shard answers with the counted figures as varints, in this order. New ones go to the end.
-enum figure {
+// A shard answers with the counted statistics as varints, in this order. New ones go to the end.
+enum statistic {
     CLIENTS,
     CONNECTED,
     DISCONNECTED,
@@ -29,14 +29,14 @@ enum figure {
     SENT,
     SENT_BYTES,
     DROPPED,
-    COUNTED_FIGURES,
-    VERSION = COUNTED_FIGURES,
+    COUNTED_STATS,
+    VERSION = COUNTED_STATS,
     UPTIME
 };
 
 static const struct topic {
     const char *name;
-    enum figure figure;
+    enum statistic statistic;
 } topics[] = {
     {"$SYS/broker/version", VERSION},
     {"$SYS/broker/uptime", UPTIME},
@@ -62,14 +62,14 @@ enum { TOPICS = sizeof(topics) / sizeof(topics[0]) };
 struct mqtt_sys {
     struct mqtt_served_space *served;
     struct broker_fan_out round;
-    uint64_t sums[COUNTED_FIGURES];  // of the running round
+    uint64_t sums[COUNTED_STATS];  // of the running round
     bool lacks_answer;
-    uint64_t values[COUNTED_FIGURES];
+    uint64_t values[COUNTED_STATS];
     bool has_counts;   // a round was complete
     bool is_wanted;    // since the last round began
-    unsigned changed;  // a bit for each figure that is still to be announced
+    unsigned changed;  // a bit for each statistic that is still to be announced
     size_t next_topic;
-    struct rt_timer timer, patience;
+    struct rt_timer timer, timeout;
     struct rt_account_wait turn;
 };
 
@@ -83,20 +83,20 @@ void mqtt_sys_serve(struct broker_remote_request *request) {
     const struct mqtt_traffic traffic =
         space && space->served ? space->served->traffic : (struct mqtt_traffic){0};
     const uint64_t retained = mqtt_retained_count(engine->shard, request->bytes);
-    const uint64_t figures[COUNTED_FIGURES] = {[CLIENTS] = counts.sessions,
-                                               [CONNECTED] = counts.connected,
-                                               [DISCONNECTED] = counts.sessions - counts.connected,
-                                               [SUBSCRIPTIONS] = counts.subscriptions,
-                                               [RETAINED] = retained,
-                                               [STORED] = retained + counts.items,
-                                               [RECEIVED] = traffic.received,
-                                               [RECEIVED_BYTES] = traffic.received_bytes,
-                                               [SENT] = traffic.sent,
-                                               [SENT_BYTES] = traffic.sent_bytes,
-                                               [DROPPED] = traffic.dropped};
+    const uint64_t stats[COUNTED_STATS] = {[CLIENTS] = counts.sessions,
+                                           [CONNECTED] = counts.connected,
+                                           [DISCONNECTED] = counts.sessions - counts.connected,
+                                           [SUBSCRIPTIONS] = counts.subscriptions,
+                                           [RETAINED] = retained,
+                                           [STORED] = retained + counts.items,
+                                           [RECEIVED] = traffic.received,
+                                           [RECEIVED_BYTES] = traffic.received_bytes,
+                                           [SENT] = traffic.sent,
+                                           [SENT_BYTES] = traffic.sent_bytes,
+                                           [DROPPED] = traffic.dropped};
     struct rt_buf answer = {0};
     struct rt_writer w = rt_writer_into(&answer);
-    for (size_t i = 0; i < COUNTED_FIGURES; i++) rt_write_varint(&w, figures[i]);
+    for (size_t i = 0; i < COUNTED_STATS; i++) rt_write_varint(&w, stats[i]);
     broker_remote_answer(request, NULL, rt_buf_bytes(&answer));
     rt_buf_fini(&answer);
 }
@@ -112,12 +112,12 @@ static uint64_t uptime_s(const struct mqtt_engine *engine) {
 static struct mqtt_message message_of(const struct mqtt_sys *sys, const struct topic *topic,
                                       char text[TEXT_SIZE]) {
     struct mqtt_engine *engine = sys->served->engine;
-    if (topic->figure == VERSION)
+    if (topic->statistic == VERSION)
         snprintf(text, TEXT_SIZE, "geminga version %s", engine->server->service->version);
-    else if (topic->figure == UPTIME)
+    else if (topic->statistic == UPTIME)
         snprintf(text, TEXT_SIZE, "%" PRIu64 " seconds", uptime_s(engine));
     else
-        snprintf(text, TEXT_SIZE, "%" PRIu64, sys->values[topic->figure]);
+        snprintf(text, TEXT_SIZE, "%" PRIu64, sys->values[topic->statistic]);
     return (struct mqtt_message){.topic = rt_bytes_of(topic->name),
                                  .payload = rt_bytes_of(text),
                                  .origin = MQTT_DEFAULT_ORIGIN,
@@ -134,7 +134,7 @@ void mqtt_sys_greet(struct mqtt_attachment *conn, struct rt_bytes filter) {
         .retain = true};
     for (const struct topic *topic = topics; topic < topics + TOPICS; topic++) {
         char text[TEXT_SIZE];
-        if (topic->figure < COUNTED_FIGURES && !sys->has_counts) continue;
+        if (topic->statistic < COUNTED_STATS && !sys->has_counts) continue;
         if (!proto_mqtt_filter_matches(filter, rt_bytes_of(topic->name))) continue;
         const struct mqtt_message message = message_of(sys, topic, text);
         if (mqtt_session_may_receive(conn->session, &message))
@@ -150,7 +150,7 @@ static void changes_announce(struct rt_account_wait *turn) {
     while (sys->next_topic < TOPICS) {
         const struct topic *topic = &topics[sys->next_topic++];
         char text[TEXT_SIZE];
-        if (!(sys->changed & 1u << topic->figure)) continue;
+        if (!(sys->changed & 1u << topic->statistic)) continue;
         const struct mqtt_message message = message_of(sys, topic, text);
         mqtt_routing_announce(sys->served, &message);
         if (rt_account_should_yield(account, loop))
@@ -175,13 +175,13 @@ static bool on_answer(struct broker_fan_out *round, size_t index,
     struct mqtt_sys *sys = rt_container_of(round, struct mqtt_sys, round);
     struct rt_reader r = rt_reader_over(answer);
     (void)index;
-    for (size_t i = 0; i < COUNTED_FIGURES; i++) sys->sums[i] += rt_read_varint(&r);
+    for (size_t i = 0; i < COUNTED_STATS; i++) sys->sums[i] += rt_read_varint(&r);
     sys->lacks_answer |= refusal || rt_reader_failed(&r);
     return false;
 }
 
-static void on_patience_over(struct rt_timer *timer) {
-    mqtt_space_wake(rt_container_of(timer, struct mqtt_sys, patience)->served);
+static void on_timeout(struct rt_timer *timer) {
+    mqtt_space_wake(rt_container_of(timer, struct mqtt_sys, timeout)->served);
 }
 
 // The changes are announced at once, before the subscriptions that have waited for them are stored.
@@ -189,7 +189,7 @@ static void on_round_done(struct broker_fan_out *round) {
     struct mqtt_sys *sys = rt_container_of(round, struct mqtt_sys, round);
     broker_fan_out_abandon(round);
     sys->changed |= 1u << UPTIME;
-    for (size_t i = 0; !sys->lacks_answer && i < COUNTED_FIGURES; i++) {
+    for (size_t i = 0; !sys->lacks_answer && i < COUNTED_STATS; i++) {
         if (!sys->has_counts || sys->values[i] != sys->sums[i]) sys->changed |= 1u << i;
         sys->values[i] = sys->sums[i];
     }
@@ -197,7 +197,7 @@ static void on_round_done(struct broker_fan_out *round) {
     sys->next_topic = 0;
     rt_account_wait_cancel(&sys->turn);
     changes_announce(&sys->turn);
-    if (rt_timer_is_armed(&sys->patience)) rt_timer_after(&sys->patience, 0);
+    if (rt_timer_is_armed(&sys->timeout)) rt_timer_after(&sys->timeout, 0);
     rt_timer_after(&sys->timer, ROUND_MS * RT_NS_PER_MS);
 }
 
@@ -233,16 +233,16 @@ void mqtt_sys_want(struct mqtt_served_space *served) {
         sys = served->sys = RT_NEW(struct mqtt_sys);
         sys->served = served;
         rt_timer_init(&sys->timer, served->engine->shard->loop, round_begin, "mqtt.sys");
-        rt_timer_init(&sys->patience, served->engine->shard->loop, on_patience_over, "mqtt.sys");
+        rt_timer_init(&sys->timeout, served->engine->shard->loop, on_timeout, "mqtt.sys");
         rt_timer_after(&sys->timer, 0);
-        rt_timer_after(&sys->patience, FIRST_PATIENCE_MS * RT_NS_PER_MS);
+        rt_timer_after(&sys->timeout, FIRST_TIMEOUT_MS * RT_NS_PER_MS);
     }
     sys->is_wanted = true;
 }
 
-bool mqtt_sys_awaits_figures(struct mqtt_attachment *conn) {
+bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn) {
     mqtt_sys_want(conn->served);
-    if (!rt_timer_is_armed(&conn->served->sys->patience)) return false;
+    if (!rt_timer_is_armed(&conn->served->sys->timeout)) return false;
     mqtt_attachment_await_space(conn);
     return true;
 }
@@ -252,7 +252,7 @@ void mqtt_sys_close(struct mqtt_served_space *served) {
     if (!sys) return;
     broker_fan_out_abandon(&sys->round);
     rt_timer_cancel(&sys->timer);
-    rt_timer_cancel(&sys->patience);
+    rt_timer_cancel(&sys->timeout);
     rt_account_wait_cancel(&sys->turn);
     rt_free(sys);
     served->sys = NULL;

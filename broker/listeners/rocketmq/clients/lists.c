@@ -5,12 +5,12 @@
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "runtime/json/json.h"
 
-// MEMBERS. The requests for a group share a survey, but only one that begins after they have come:
-// so a client sees all heartbeats that were answered before it asked.
+// MEMBERS. The requests for a group share a fan-out query, but only one that begins after they have
+// come: so a client sees all heartbeats that were answered before it asked.
 
 struct rocketmq_members_question {
     struct rocketmq_server *server;
-    struct broker_canvass survey;
+    struct broker_broadcast fanout;
     struct rt_list asking, next;  // of struct asker
     UT_hash_handle hh;
     uint8_t key[];
@@ -64,10 +64,10 @@ static void ids_print(struct rt_bytes answers, struct rt_buf *out) {
 
 static void question_advance(struct rocketmq_members_question *self) {
     if (!rt_list_is_empty(&self->asking)) return;
-    broker_canvass_abandon(&self->survey);
+    broker_broadcast_abandon(&self->fanout);
     rt_list_splice(&self->asking, &self->next);
     if (!rt_list_is_empty(&self->asking))
-        return rocketmq_survey_start(self->server, &self->survey, ROCKETMQ_ASK_IDS,
+        return rocketmq_fanout_start(self->server, &self->fanout, ROCKETMQ_ASK_IDS,
                                      RT_BYTES(self->key, self->hh.keylen));
     HASH_DEL(rocketmq_clients_of(self->server)->questions, self);
     rt_free(self);
@@ -83,9 +83,9 @@ static void absence_answer(struct rocketmq_request *request) {
                     RT_BYTES_LITERAL("{\"consumerIdList\":[\"awaiting-a-heartbeat\"]}"));
 }
 
-static void on_ids(struct broker_canvass *survey, const char *why, struct rt_bytes answers) {
+static void on_ids(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
     struct rocketmq_members_question *self =
-        rt_container_of(survey, struct rocketmq_members_question, survey);
+        rt_container_of(fanout, struct rocketmq_members_question, fanout);
     struct rt_buf body = {0};
     ids_print(answers, &body);
     for (struct rt_list *node; (node = rt_list_pop_front(&self->asking));) {
@@ -121,7 +121,7 @@ void rocketmq_members_handle(struct rocketmq_request *request) {
         self = rt_alloc_zero(1, sizeof(*self) + key.size);
         memcpy(self->key, key.data, key.size);
         self->server = request->server;
-        self->survey = (struct broker_canvass){.done = on_ids};
+        self->fanout = (struct broker_broadcast){.done = on_ids};
         rt_list_init(&self->asking);
         rt_list_init(&self->next);
         HASH_ADD_KEYPTR(hh, clients->questions, self->key, key.size, self);
@@ -203,7 +203,7 @@ void rocketmq_connections_handle(struct rocketmq_request *request) {
         request->server, request->conn->space,
         is_of_consumers ? ROCKETMQ_CONSUMER : ROCKETMQ_PRODUCER,
         rocketmq_field(request, is_of_consumers ? "consumerGroup" : "producerGroup"));
-    rocketmq_request_survey(request, ROCKETMQ_ASK_CONNECTIONS, key, on_connections);
+    rocketmq_request_fanout(request, ROCKETMQ_ASK_CONNECTIONS, key, on_connections);
 }
 
 // READERS

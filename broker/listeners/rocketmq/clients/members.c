@@ -68,7 +68,7 @@ const struct rocketmq_subscription *rocketmq_member_subscription(
 
 static void changes_send(struct rt_timer *timer) {
     struct rocketmq_clients *self = rt_container_of(timer, struct rocketmq_clients, announcement);
-    rocketmq_survey_start(self->server, &(struct broker_canvass){0}, ROCKETMQ_TELL_CHANGES,
+    rocketmq_fanout_start(self->server, &(struct broker_broadcast){0}, ROCKETMQ_TELL_CHANGES,
                           rt_buf_bytes(&self->changes));
     rt_timer_cancel(timer);
     rt_buf_clear(&self->changes);

@@ -5,7 +5,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_CLIENTS_MEMBERS_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_CLIENTS_MEMBERS_H
 
-#include "broker/listeners/rocketmq/core/survey.h"
+#include "broker/listeners/rocketmq/core/fanout.h"
 #include "broker/service/handles/message.h"
 #include "runtime/hash.h"
 

@@ -11,7 +11,7 @@
 #include "runtime/digest/sha256.h"
 #include "runtime/utf8.h"
 
-enum { CLIENT_MS = BROKER_REMOTE_PATIENCE_MS - 2000, SILENT = -1, FIELDS_MAX = 16 };
+enum { CLIENT_MS = BROKER_REMOTE_TIMEOUT_MS - 2000, SILENT = -1, FIELDS_MAX = 16 };
 
 // ADDRESSES. That of a client without a role is its id. Otherwise it is the start of the id,
 // ROLE_MARK, and 128 bits of a hash of role and id.
@@ -131,7 +131,7 @@ static void letter_pass(struct rocketmq_request *request, const struct letter *l
         rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE, "A reply has at most %d bytes",
                         BROKER_REMOTE_BYTES_MAX);
     else
-        rocketmq_request_survey(request, ROCKETMQ_TELL_CLIENT, rt_buf_bytes(&question), on_passed);
+        rocketmq_request_fanout(request, ROCKETMQ_TELL_CLIENT, rt_buf_bytes(&question), on_passed);
     rt_buf_fini(&question);
     rt_buf_fini(&head);
 }

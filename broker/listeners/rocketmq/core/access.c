@@ -78,7 +78,7 @@ static void first_check_end(struct rocketmq_conn *conn, rt_err err) {
                                                      : access->question.name;
     const bool is_denied = err == RT_EACCESS || err == RT_ENOTFOUND;
     const bool is_of_group = access->question.resource == BROKER_ON_GROUP ||
-                             (access->topic && broker_name_is_companion(access->topic));
+                             (access->topic && broker_name_is_staging(access->topic));
     request->access = NULL;
     if (err && !is_denied && err != RT_ETOOBIG) conn->doubted_ns = rt_loop_now(conn->server->loop);
     if (!err)

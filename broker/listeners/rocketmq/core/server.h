@@ -85,7 +85,7 @@ struct rocketmq_server {
     const struct rocketmq_module *modules;    // private from here; NULL: they are not open
     const struct rocketmq_handler *handlers;  // ends with a zeroed one
     const struct broker_endpoint *endpoints;  // each has an advertised host, in front of a NUL
-    void (*const *visitors)(struct rocketmq_visit *visit);  // by subject (survey.h)
+    void (*const *visitors)(struct rocketmq_visit *visit);  // by subject (fanout.h)
     struct rt_list conns;
     struct rt_buf encoded;
     // By which requests have grown although memory was tight. A port has one tenant, which must not

@@ -1,11 +1,11 @@
 // Calls to the coordinator of a group. A call begins with its verb; its other bytes are below. A
-// part is as in core/survey.h.
+// part is as in core/fanout.h.
 //
 // Loop: that of the server.
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_GROUPS_CALLS_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_GROUPS_CALLS_H
 
-#include "broker/listeners/rocketmq/core/survey.h"
+#include "broker/listeners/rocketmq/core/fanout.h"
 #include "broker/service/groups/groups.h"
 
 #define ROCKETMQ_GROUP_HANDLER "rocketmq.group"
@@ -67,7 +67,7 @@ struct rt_bytes rocketmq_queue_key(struct rt_bytes topic, uint32_t queue,
 
 struct rocketmq_groups {
     struct coord_groups *coordinators;
-    struct rocketmq_standing *standings;  // uthash by the group's key
+    struct rocketmq_offset_cache *offset_caches;  // uthash by the group's key
     uint64_t stamp_ns;
 };
 

@@ -109,7 +109,7 @@ static void on_topic(struct rocketmq_request *request, const struct rocketmq_top
     struct rt_buf question = {0};
     rocketmq_part_append(&question, rt_bytes_of(request->conn->space));
     rt_buf_append(&question, topic->given);
-    rocketmq_request_survey(request, ROCKETMQ_ASK_READERS, rt_buf_bytes(&question), listing_start);
+    rocketmq_request_fanout(request, ROCKETMQ_ASK_READERS, rt_buf_bytes(&question), listing_start);
     rt_buf_fini(&question);
 }
 

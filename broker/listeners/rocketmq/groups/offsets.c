@@ -1,8 +1,8 @@
 // The requests that read and store the offset of one queue.
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
+#include "broker/listeners/rocketmq/groups/offset_caches.h"
 #include "broker/listeners/rocketmq/groups/popped.h"
-#include "broker/listeners/rocketmq/groups/standings.h"
 #include "broker/names/mirrors.h"
 #include "broker/service/mirrors/commits.h"
 #include "broker/service/offsets/small_log.h"
@@ -88,7 +88,8 @@ static void on_exchanged(struct rocketmq_exchange *exchange, const struct broker
         rt_bytes_equal(rocketmq_field(request, "setZeroIfNotFound"), RT_BYTES_LITERAL("false")))
         return offset_answer(request, offset);
     self->sheet = rocketmq_sheet_new(request, self->topic, (uint32_t)self->queue, 1);
-    rocketmq_pop_tour_start(self->sheet, exchange->group, BROKER_LEASE_DESCRIBE, false, on_popped);
+    rocketmq_pop_fanout_start(self->sheet, exchange->group, BROKER_LEASE_DESCRIBE, false,
+                              on_popped);
 }
 
 static void on_topic(struct rocketmq_request *request, const struct rocketmq_topic *topic) {

@@ -7,7 +7,7 @@
 
 enum { CONCURRENCY = 32, RETRY_MS = 2000 };
 
-struct tour {
+struct fanout {
     struct rocketmq_sheet *sheet;
     struct broker_lease_order order;
     void (*done)(struct rocketmq_sheet *sheet);
@@ -17,7 +17,7 @@ struct tour {
 
 static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
                          struct broker_remote_call *call, struct rt_arena *scratch) {
-    struct tour *self = rt_container_of(fan_out, struct tour, fan_out);
+    struct fanout *self = rt_container_of(fan_out, struct fanout, fan_out);
     const struct rocketmq_row *row = &self->sheet->rows[index];
     if (self->refusal.why) return false;
     if (self->order.act == BROKER_LEASE_RESET) self->order.start.value = row->offset;
@@ -28,7 +28,7 @@ static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
 
 static bool on_answered(struct broker_fan_out *fan_out, size_t index,
                         const struct broker_refusal *refusal, struct rt_bytes answer) {
-    struct tour *self = rt_container_of(fan_out, struct tour, fan_out);
+    struct fanout *self = rt_container_of(fan_out, struct fanout, fan_out);
     struct rt_arena *arena = &self->sheet->request->arena;
     struct rocketmq_row *row = &self->sheet->rows[index];
     struct broker_lease_result result = {.offset = -1};
@@ -41,28 +41,28 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     return false;
 }
 
-static void on_toured(struct broker_fan_out *fan_out) {
-    const struct tour *self = rt_container_of(fan_out, struct tour, fan_out);
+static void on_fanout_done(struct broker_fan_out *fan_out) {
+    const struct fanout *self = rt_container_of(fan_out, struct fanout, fan_out);
     if (self->refusal.why) return rocketmq_fail(self->sheet->request, &self->refusal);
     self->done(self->sheet);
 }
 
-void rocketmq_pop_tour_start(struct rocketmq_sheet *sheet, struct rt_bytes group,
-                             enum broker_lease_act act, bool only_moves,
-                             void (*done)(struct rocketmq_sheet *sheet)) {
+void rocketmq_pop_fanout_start(struct rocketmq_sheet *sheet, struct rt_bytes group,
+                               enum broker_lease_act act, bool only_moves,
+                               void (*done)(struct rocketmq_sheet *sheet)) {
     struct rocketmq_request *request = sheet->request;
-    struct tour *self = rt_arena_alloc(&request->arena, sizeof(*self));
-    *self = (struct tour){.sheet = sheet,
-                          .order = {.act = act,
-                                    .subscription = rocketmq_prefixed(BROKER_POP_GROUP_PREFIX,
-                                                                      group, &request->arena),
-                                    .start.only_moves = only_moves},
-                          .done = done,
-                          .fan_out = {.count = sheet->count,
-                                      .concurrency = CONCURRENCY,
-                                      .retry_ms = RETRY_MS,
-                                      .prepare = call_prepare,
-                                      .answered = on_answered,
-                                      .done = on_toured}};
+    struct fanout *self = rt_arena_alloc(&request->arena, sizeof(*self));
+    *self = (struct fanout){.sheet = sheet,
+                            .order = {.act = act,
+                                      .subscription = rocketmq_prefixed(BROKER_POP_GROUP_PREFIX,
+                                                                        group, &request->arena),
+                                      .start.only_moves = only_moves},
+                            .done = done,
+                            .fan_out = {.count = sheet->count,
+                                        .concurrency = CONCURRENCY,
+                                        .retry_ms = RETRY_MS,
+                                        .prepare = call_prepare,
+                                        .answered = on_answered,
+                                        .done = on_fanout_done}};
     if (!broker_fan_out_start(request->server->service, &self->fan_out)) done(sheet);
 }

@@ -105,7 +105,7 @@ static void on_topic(struct rocketmq_lookup *lookup) {
         sheet->rows[mark->queue].offset = mark->offset;
     }
     if (!may_pop) return times_find(sheet);
-    rocketmq_pop_tour_start(sheet, self->group, BROKER_LEASE_DESCRIBE, false, times_find);
+    rocketmq_pop_fanout_start(sheet, self->group, BROKER_LEASE_DESCRIBE, false, times_find);
 }
 
 static void on_may_see_topic(struct rocketmq_request *request) {
@@ -204,8 +204,8 @@ static void on_kinds(struct rocketmq_request *request, const struct broker_refus
         pulls |= mark.offset >= 0 && rt_bytes_equal(mark.topic, sheet->topic.name.local);
     }
     sheet->only_pops = pops && !pulls;
-    rocketmq_pop_tour_start(sheet, rocketmq_field(request, "group"), BROKER_LEASE_RESET, !pops,
-                            offsets_reset);
+    rocketmq_pop_fanout_start(sheet, rocketmq_field(request, "group"), BROKER_LEASE_RESET, !pops,
+                              offsets_reset);
 }
 
 static void on_targets(struct rocketmq_sheet *sheet) {

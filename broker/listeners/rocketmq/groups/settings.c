@@ -82,14 +82,14 @@ struct change {
     const char *action;
     struct rt_bytes group, call, body;
     enum rocketmq_verb verb;
-    struct broker_canvass survey;
+    struct broker_broadcast fanout;
     struct rt_reader marks;  // of a deletion, like the next
     struct rocketmq_lookup lookup;
 };
 
 // A loop that was not reached hears of it by its next call.
-static void on_told(struct broker_canvass *survey, const char *why, struct rt_bytes answers) {
-    const struct change *self = rt_container_of(survey, struct change, survey);
+static void on_told(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
+    const struct change *self = rt_container_of(fanout, struct change, fanout);
     (void)why;
     (void)answers;
     rocketmq_answer(self->request, PROTO_ROCKETMQ_OK, self->body);
@@ -102,8 +102,8 @@ static void on_changed(struct rocketmq_request *request, const struct broker_ref
     rocketmq_change_audit(request, self->action, "group", self->group,
                           refusal ? refusal->why : NULL);
     if (refusal) return rocketmq_fail(request, refusal);
-    self->survey = (struct broker_canvass){.done = on_told};
-    rocketmq_survey_start(request->server, &self->survey, ROCKETMQ_TELL_GROUP,
+    self->fanout = (struct broker_broadcast){.done = on_told};
+    rocketmq_fanout_start(request->server, &self->fanout, ROCKETMQ_TELL_GROUP,
                           coord_group_key(request->conn->space, self->group, &request->arena));
 }
 
@@ -145,8 +145,8 @@ static void on_topic(struct rocketmq_lookup *lookup) {
     if (topic->presence == ROCKETMQ_TOPIC_UNDECIDED)
         return rocketmq_fail_for_now(self->request, topic->why);
     if (topic->presence != ROCKETMQ_TOPIC_EXISTS) return popped_topic_leave(self->request);
-    rocketmq_pop_tour_start(rocketmq_sheet_new(self->request, topic, 0, topic->partitions),
-                            self->group, BROKER_LEASE_DELETE, false, on_left);
+    rocketmq_pop_fanout_start(rocketmq_sheet_new(self->request, topic, 0, topic->partitions),
+                              self->group, BROKER_LEASE_DELETE, false, on_left);
 }
 
 static void popped_topic_leave(struct rocketmq_request *request) {

@@ -1,4 +1,4 @@
-// A checker consumes the checks of one companion for one connection, and passes them on as the
+// A checker consumes the checks of one staging topic for one connection, and passes them on as the
 // request 39. It subscribes only if the connection may produce to the topic as this group, so other
 // clients neither see half messages nor use up their checks.
 #include "broker/listeners/rocketmq/clients/members.h"
@@ -11,9 +11,9 @@
 enum { CREDITS = 100 };
 
 struct checker {
-    struct rt_list link;  // of its companion
-    UT_hash_handle hh;    // of its connection, by `companion`
-    struct rocketmq_companion *companion;
+    struct rt_list link;  // of its staging topic
+    UT_hash_handle hh;    // of its connection, by `staging`
+    struct rocketmq_staging *staging;
     struct rocketmq_conn *conn;
     uint64_t round;  // in which the connection was last a producer of the group
     struct broker_permission permission;
@@ -79,12 +79,12 @@ static bool check_send(struct checker *self, const struct broker_message *check)
     int64_t queue;
     if (!proto_decimal_read(proto_text_take(&text, '-'), &id.locator) ||
         !proto_decimal_read(text, &id.number) || id.number < 0 ||
-        rocketmq_half_id_tag(id) != self->companion->tag ||
+        rocketmq_half_id_tag(id) != self->staging->tag ||
         !proto_decimal_read(property_of(check, HALF_PARTITION), &queue))
         return false;
     struct rt_buf properties = {0};
     struct proto_rocketmq_message message;
-    rocketmq_message_render(self->conn, self->companion->topic, (uint32_t)queue, id.number, check,
+    rocketmq_message_render(self->conn, self->staging->topic, (uint32_t)queue, id.number, check,
                             &properties, &message);
     (void)proto_rocketmq_property_append(&properties, RT_BYTES_LITERAL("TRANSACTION_CHECK_TIMES"),
                                          property_of(check, "half.check"));
@@ -129,7 +129,7 @@ static void on_revoked(struct broker_grant *grant) {
 }
 
 static struct broker_access access_of(const struct checker *self) {
-    struct broker_access access = broker_topic_access(&self->companion->name, BROKER_OP_WRITE);
+    struct broker_access access = broker_topic_access(&self->staging->name, BROKER_OP_WRITE);
     access.is_quiet = true;  // the client has not asked
     return access;
 }
@@ -141,7 +141,7 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     struct rocketmq_conn *conn = self->conn;
     if (err || conn->is_closed) return checker_free(self);
     const struct broker_access access = access_of(self);
-    const char *topic = (const char *)self->companion->name.full.data;
+    const char *topic = (const char *)self->staging->name.full.data;
     const struct broker_subscriber_options options = {.topics = &topic,
                                                       .topic_count = 1,
                                                       .subscription = BROKER_HALF_CHECKS,
@@ -158,16 +158,16 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
 
 // ROUNDS
 
-static void producer_visit(struct rocketmq_conn *conn, struct rocketmq_companion *companion) {
+static void producer_visit(struct rocketmq_conn *conn, struct rocketmq_staging *staging) {
     if (conn->is_closed) return;
     struct checker *all = conn->states[ROCKETMQ_HALVES], *self = NULL;
-    HASH_FIND_PTR(all, &companion, self);
+    HASH_FIND_PTR(all, &staging, self);
     if (!self) {
         self = RT_NEW(struct checker);
-        self->companion = companion;
+        self->staging = staging;
         self->conn = conn;
-        rt_list_push_back(&companion->checkers, &self->link);
-        HASH_ADD_PTR(all, companion, self);
+        rt_list_push_back(&staging->checkers, &self->link);
+        HASH_ADD_PTR(all, staging, self);
         conn->states[ROCKETMQ_HALVES] = all;
         const struct broker_access access = access_of(self);
         broker_permission_check(&self->permission, &conn->principal, &access, on_permission);
@@ -175,15 +175,15 @@ static void producer_visit(struct rocketmq_conn *conn, struct rocketmq_companion
     self->round = rocketmq_halves_of(conn->server)->round;
 }
 
-void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_companion *companion) {
-    struct rocketmq_roster *roster = rocketmq_roster_find(
-        self->server,
-        rocketmq_roster_key(self->server, companion->space, ROCKETMQ_PRODUCER, companion->group));
+void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_staging *staging) {
+    struct rocketmq_roster *roster =
+        rocketmq_roster_find(self->server, rocketmq_roster_key(self->server, staging->space,
+                                                               ROCKETMQ_PRODUCER, staging->group));
     if (roster) {
         rt_list_each (node, &roster->members)
-            producer_visit(rocketmq_member_of(node)->conn, companion);
+            producer_visit(rocketmq_member_of(node)->conn, staging);
     }
-    rt_list_each_safe (node, &companion->checkers) {
+    rt_list_each_safe (node, &staging->checkers) {
         struct checker *checker = rt_container_of(node, struct checker, link);
         if (checker->round != self->round)
             checker_free(checker);
@@ -192,8 +192,8 @@ void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_comp
     }
 }
 
-void rocketmq_checkers_end(struct rocketmq_companion *companion) {
-    rt_list_each_safe (node, &companion->checkers)
+void rocketmq_checkers_end(struct rocketmq_staging *staging) {
+    rt_list_each_safe (node, &staging->checkers)
         checker_free(rt_container_of(node, struct checker, link));
 }
 

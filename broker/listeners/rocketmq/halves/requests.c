@@ -1,4 +1,4 @@
-// Half messages and verdicts on their way to the companion.
+// Half messages and verdicts on their way to the staging topic.
 #include <inttypes.h>
 
 #include "broker/listeners/rocketmq/clients/members.h"
@@ -21,7 +21,7 @@ static struct rt_bytes id_print(struct rocketmq_half_id id, struct rt_arena *are
 struct preparing {
     struct rocketmq_request *request;
     void *state;  // of the request, while the permission is checked
-    struct broker_name companion;
+    struct broker_name staging;
     struct rt_bytes group;
     const struct broker_message *message;
     struct rocketmq_half_id id;
@@ -36,16 +36,16 @@ static void on_created(struct broker_manage_request *creation) {
     if (creation->result.error && creation->result.error != BROKER_MANAGE_EXISTS)
         rocketmq_fail_for_now(self->request, creation->result.why);
     else
-        rocketmq_append_start(self->request->server, &self->companion, self->message, 1,
+        rocketmq_append_start(self->request->server, &self->staging, self->message, 1,
                               &self->append);
     broker_manage_fini(creation);
 }
 
 // As in RocketMQ, transactions work also where topics are not created automatically.
-static void companion_create(struct preparing *self) {
+static void staging_create(struct preparing *self) {
     self->has_created = true;
     self->creation = (struct broker_manage_request){.action = BROKER_MANAGE_CREATE,
-                                                    .topic = self->companion.full,
+                                                    .topic = self->staging.full,
                                                     .is_vouched = true,
                                                     .is_local = true,
                                                     .done = on_created};
@@ -57,19 +57,19 @@ static void on_prepared(struct rocketmq_append *append, const struct broker_refu
     struct preparing *self = rt_container_of(append, struct preparing, append);
     (void)offset;
     if (refusal && refusal->reason == BROKER_REASON_NO_TOPIC && !self->has_created)
-        return companion_create(self);
+        return staging_create(self);
     if (refusal) return rocketmq_fail(self->request, refusal);
-    rocketmq_companion_note(rocketmq_halves_of(self->request->server), &self->companion);
+    rocketmq_staging_note(rocketmq_halves_of(self->request->server), &self->staging);
     self->stored(self->request, self->id.locator, self->id.number);
 }
 
-static bool companion_name(struct rocketmq_request *request, const struct rocketmq_topic *topic,
-                           struct rt_bytes group, struct broker_name *name) {
+static bool staging_name(struct rocketmq_request *request, const struct rocketmq_topic *topic,
+                         struct rt_bytes group, struct broker_name *name) {
     const char *full =
         rt_arena_print(&request->arena, "persistent://%s/" BROKER_HALF_PREFIX "%.*s.%.*s",
                        request->conn->space, (int)group.size, (const char *)group.data,
                        (int)topic->name.local.size, (const char *)topic->name.local.data);
-    return !broker_name_parse(rt_bytes_of(full), name) && broker_name_is_companion(name);
+    return !broker_name_parse(rt_bytes_of(full), name) && broker_name_is_staging(name);
 }
 
 static struct rocketmq_half_id id_draw(struct rt_loop *loop, struct rt_bytes topic) {
@@ -84,7 +84,7 @@ static void half_store(struct rocketmq_request *request) {
     struct preparing *self = request->state;
     request->state = self->state;
     rocketmq_conn_note_producer(request->conn, self->group);
-    rocketmq_append_start(request->server, &self->companion, self->message, 1, &self->append);
+    rocketmq_append_start(request->server, &self->staging, self->message, 1, &self->append);
 }
 
 void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocketmq_topic *topic,
@@ -98,7 +98,7 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
     int64_t immune_s;
     if (named.size) group = named;
     if (!rocketmq_need_group(request, group)) return;
-    if (!companion_name(request, topic, group, &self->companion))
+    if (!staging_name(request, topic, group, &self->staging))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE,
                                "A topic whose name begins with __ or ends with -DLQ takes no "
                                "transactional messages");
@@ -119,7 +119,7 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
     self->group = group;
     self->state = request->state;
     request->state = self;
-    rocketmq_request_permit(request, broker_topic_access(&self->companion, BROKER_OP_WRITE),
+    rocketmq_request_permit(request, broker_topic_access(&self->staging, BROKER_OP_WRITE),
                             half_store);
 }
 
@@ -128,7 +128,7 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
 struct verdict {
     struct rocketmq_request *request;
     struct rocketmq_half_id id;
-    struct broker_name companion;
+    struct broker_name staging;
     struct proto_pulsar_property properties[2];
     struct broker_message message;
     struct rocketmq_round_wait wait;
@@ -147,19 +147,19 @@ static void verdict_store(struct rocketmq_request *request) {
     struct verdict *self = request->state;
     self->append = (struct rocketmq_append){.done = on_decided, .is_verdict = true};
     self->message = (struct broker_message){.properties = self->properties, .properties_count = 2};
-    rocketmq_append_start(request->server, &self->companion, &self->message, 1, &self->append);
+    rocketmq_append_start(request->server, &self->staging, &self->message, 1, &self->append);
 }
 
-// Returns false if no companion is known. Otherwise the request goes on.
+// Returns false if no staging topic is known. Otherwise the request goes on.
 static bool verdict_place(struct verdict *self) {
     struct rocketmq_request *request = self->request;
-    const struct rocketmq_companion *found = rocketmq_companion_find(
+    const struct rocketmq_staging *found = rocketmq_staging_find(
         rocketmq_halves_of(request->server), rt_bytes_of(request->conn->space),
         rocketmq_field(request, "producerGroup"), rocketmq_half_id_tag(self->id));
     if (!found ||
-        broker_name_parse(rt_arena_copy(&request->arena, found->name.full), &self->companion))
+        broker_name_parse(rt_arena_copy(&request->arena, found->name.full), &self->staging))
         return false;
-    rocketmq_request_permit(request, broker_topic_access(&self->companion, BROKER_OP_WRITE),
+    rocketmq_request_permit(request, broker_topic_access(&self->staging, BROKER_OP_WRITE),
                             verdict_store);
     return true;
 }

@@ -1,12 +1,12 @@
-// What a loop knows of companions, and how clients name half messages.
+// What a loop knows of staging topics, and how clients name half messages.
 //
 // Loop: that of the server.
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_HALVES_STATE_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_HALVES_STATE_H
 
 #include "broker/listeners/rocketmq/core/request.h"
-#include "broker/service/companions.h"
 #include "broker/service/identity/ownership.h"
+#include "broker/service/staging_topics.h"
 #include "runtime/hash.h"
 
 #define HALF_ID "half.id"
@@ -23,7 +23,7 @@ static inline uint64_t rocketmq_half_id_tag(struct rocketmq_half_id id) {
     return ((uint64_t)id.locator ^ (uint64_t)id.number) >> ROCKETMQ_HALF_TAG_SHIFT;
 }
 
-struct rocketmq_companion {
+struct rocketmq_staging {
     UT_hash_handle hh;  // by namespace, group and tag
     struct rt_arena arena;
     struct broker_name name, target;  // `full` ends in front of a NUL
@@ -36,11 +36,11 @@ struct rocketmq_companion {
 
 struct rocketmq_halves {
     struct rocketmq_server *server;
-    struct rocketmq_companion *companions;
+    struct rocketmq_staging *staging_topics;
     size_t group_count;  // that have producers on this loop
 
-    // A round lists the companions, and then gives each producer its checkers.
-    struct broker_companion_list list;
+    // A round lists the staging topics, and then gives each producer its checkers.
+    struct broker_staging_list list;
     struct broker_owner_sweep owners;
     uint64_t round, next_round_ns;
     struct rt_timer timer;
@@ -52,16 +52,15 @@ static inline struct rocketmq_halves *rocketmq_halves_of(const struct rocketmq_s
     return server->states[ROCKETMQ_HALVES];
 }
 
-// COMPANIONS (companions.c)
+// STAGING TOPICS (staging_topics.c)
 
-void rocketmq_companions_open(struct rocketmq_server *server);
-void rocketmq_companions_close(struct rocketmq_server *server);
+void rocketmq_staging_topics_open(struct rocketmq_server *server);
+void rocketmq_staging_topics_close(struct rocketmq_server *server);
 uint64_t rocketmq_half_tag(struct rt_bytes topic);
-// Returns a companion that is known now, valid during this turn, or NULL.
-struct rocketmq_companion *rocketmq_companion_find(struct rocketmq_halves *self,
-                                                   struct rt_bytes space, struct rt_bytes group,
-                                                   uint64_t tag);
-void rocketmq_companion_note(struct rocketmq_halves *self, const struct broker_name *name);
+// Returns a staging topic that is known now, valid during this turn, or NULL.
+struct rocketmq_staging *rocketmq_staging_find(struct rocketmq_halves *self, struct rt_bytes space,
+                                               struct rt_bytes group, uint64_t tag);
+void rocketmq_staging_note(struct rocketmq_halves *self, const struct broker_name *name);
 
 struct rocketmq_round_wait {
     void (*done)(struct rocketmq_round_wait *wait);  // also if the list could not be read
@@ -72,8 +71,8 @@ void rocketmq_round_await(struct rocketmq_halves *self, struct rocketmq_round_wa
 // CHECKERS (checkers.c)
 
 // Opens and closes checkers, so that each producer of the group on this loop has one.
-void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_companion *companion);
-void rocketmq_checkers_end(struct rocketmq_companion *companion);
+void rocketmq_checkers_update(struct rocketmq_halves *self, struct rocketmq_staging *staging);
+void rocketmq_checkers_end(struct rocketmq_staging *staging);
 void rocketmq_checkers_forget_conn(struct rocketmq_conn *conn);
 
 #endif

@@ -61,7 +61,7 @@ static void on_settings(struct rocketmq_request *request,
         !rt_bytes_equal(self->strategy, RT_BYTES_LITERAL("AVG_BY_CIRCLE")))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_BAD_ARGUMENT,
                                "The broker divides queues by AVG or AVG_BY_CIRCLE");
-    rocketmq_request_survey(
+    rocketmq_request_fanout(
         request, ROCKETMQ_ASK_IDS,
         rocketmq_roster_key(request->server, request->conn->space, ROCKETMQ_CONSUMER, self->group),
         on_members);

@@ -3,7 +3,7 @@
 #include "broker/listeners/rocketmq/core/access.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
-#include "broker/listeners/rocketmq/groups/standings.h"
+#include "broker/listeners/rocketmq/groups/offset_caches.h"
 #include "broker/listeners/rocketmq/pull/places.h"
 #include "broker/listeners/rocketmq/read/reading.h"
 

@@ -5,7 +5,7 @@
 #include "broker/listeners/rocketmq/topics/records.h"
 #include "broker/names/staging_topics.h"
 #include "broker/records/partitions.h"
-#include "broker/service/companions.h"
+#include "broker/service/staging_topics.h"
 
 enum { PERMISSIONS_MAX = 15, MAY_USE = ROCKETMQ_MAY_READ | ROCKETMQ_MAY_WRITE };
 
@@ -17,11 +17,11 @@ struct change {
     int64_t read_queues, write_queues, permissions;
     const char *message_type;  // NULL: it stays; "": it is removed
     bool has_raced;
-    struct broker_companion_list listing;
-    struct companion {
-        struct companion *next;
+    struct broker_staging_list listing;
+    struct staging {
+        struct staging *next;
         struct rt_bytes full, local;
-    } * companions;           // that are still to be deleted
+    } *staging_topics;        // that are still to be deleted
     struct rt_bytes subject;  // for the audit log
 };
 
@@ -191,43 +191,43 @@ static void topic_remove(struct change *self, struct rt_bytes full, rocketmq_ste
            next);
 }
 
-static void next_companion_remove(struct rocketmq_request *request) {
+static void next_staging_remove(struct rocketmq_request *request) {
     struct change *self = request->state;
-    const struct companion *companion = self->companions;
-    if (!companion) return rocketmq_answer_ok(request);
-    self->companions = companion->next;
-    self->subject = companion->local;
-    topic_remove(self, companion->full, next_companion_remove);
+    const struct staging *staging = self->staging_topics;
+    if (!staging) return rocketmq_answer_ok(request);
+    self->staging_topics = staging->next;
+    self->subject = staging->local;
+    topic_remove(self, staging->full, next_staging_remove);
 }
 
-static void on_companion(struct broker_companion_list *listing, const struct broker_name *name) {
+static void on_staging(struct broker_staging_list *listing, const struct broker_name *name) {
     struct change *self = rt_container_of(listing, struct change, listing);
     struct rt_arena *arena = self->lookup.arena;
     struct rt_bytes topic;
-    if (broker_half_role_of(name, &topic) != BROKER_HALF_COMPANION ||
+    if (broker_half_role_of(name, &topic) != BROKER_HALF_STAGING ||
         !rt_bytes_equal(topic, self->lookup.topic.name.local) ||
         !rt_bytes_equal(broker_name_namespace(name), rt_bytes_of(self->lookup.space)))
         return;
-    struct companion *companion = rt_arena_alloc(arena, sizeof(*companion));
-    *companion = (struct companion){self->companions, rt_arena_copy(arena, name->full),
-                                    rt_arena_copy(arena, name->local)};
-    self->companions = companion;
+    struct staging *staging = rt_arena_alloc(arena, sizeof(*staging));
+    *staging = (struct staging){self->staging_topics, rt_arena_copy(arena, name->full),
+                                rt_arena_copy(arena, name->local)};
+    self->staging_topics = staging;
 }
 
-static void on_companions_listed(struct broker_companion_list *listing, rt_err err) {
+static void on_staging_topics_listed(struct broker_staging_list *listing, rt_err err) {
     struct rocketmq_request *request =
         rt_container_of(listing, struct change, listing)->lookup.request;
     if (err)
         return rocketmq_fail_for_now(request,
                                      "The topic's half messages are left: delete it again");
-    next_companion_remove(request);
+    next_staging_remove(request);
 }
 
 // Committed half messages would wait for ever, or reach the next topic with this name.
-static void companions_remove(struct rocketmq_request *request) {
+static void staging_topics_remove(struct rocketmq_request *request) {
     struct change *self = request->state;
-    self->listing = (struct broker_companion_list){on_companion, on_companions_listed};
-    broker_companion_list_start(&self->listing, request->server->service);
+    self->listing = (struct broker_staging_list){on_staging, on_staging_topics_listed};
+    broker_staging_list_start(&self->listing, request->server->service);
 }
 
 static void on_found_for_deletion(struct rocketmq_lookup *lookup) {
@@ -241,7 +241,7 @@ static void on_found_for_deletion(struct rocketmq_lookup *lookup) {
     }
     if (lookup->topic.why_kept)
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ERROR, "%s", lookup->topic.why_kept);
-    topic_remove(request->state, lookup->topic.name.full, companions_remove);
+    topic_remove(request->state, lookup->topic.name.full, staging_topics_remove);
 }
 
 void rocketmq_topic_delete(struct rocketmq_request *request) {

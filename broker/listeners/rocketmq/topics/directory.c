@@ -43,7 +43,7 @@ struct line {
     bool needs_no_exemption;  // by the last look, which holds for the next read
     struct broker_defaults_query defaults;
     struct broker_manage_request managing;
-    struct broker_canvass borrowing;
+    struct broker_broadcast borrowing;
     struct rt_task start;
     struct rt_arena arena;
     UT_hash_handle hh;
@@ -244,7 +244,8 @@ void rocketmq_directory_visit(struct rocketmq_visit *visit) {
     rocketmq_visit_end(visit);
 }
 
-static void on_borrowed(struct broker_canvass *borrowing, const char *why, struct rt_bytes answer) {
+static void on_borrowed(struct broker_broadcast *borrowing, const char *why,
+                        struct rt_bytes answer) {
     struct line *line = rt_container_of(borrowing, struct line, borrowing);
     struct item *item = item_new(line);
     struct rocketmq_topic *topic = &item->topic;
@@ -304,8 +305,8 @@ static bool read_start(struct line *line) {
     if (server->is_stopping) return false;
     if (broker_service_lacks_metadata(server->service)) {
         if (cached_find(directory_of(server), line->key)) return false;
-        line->borrowing = (struct broker_canvass){.done = on_borrowed};
-        rocketmq_survey_start(server, &line->borrowing, ROCKETMQ_ASK_TOPIC, line->key);
+        line->borrowing = (struct broker_broadcast){.done = on_borrowed};
+        rocketmq_fanout_start(server, &line->borrowing, ROCKETMQ_ASK_TOPIC, line->key);
         return true;
     }
     struct item *item = item_new(line);

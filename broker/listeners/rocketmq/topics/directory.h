@@ -6,7 +6,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_TOPICS_DIRECTORY_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_TOPICS_DIRECTORY_H
 
-#include "broker/listeners/rocketmq/core/survey.h"
+#include "broker/listeners/rocketmq/core/fanout.h"
 
 enum rocketmq_presence {
     ROCKETMQ_TOPIC_UNDECIDED,  // not known now: the client gets an error that lets it try again

@@ -17,7 +17,7 @@ enum {
     SHARED_BYTES_MAX = 64 << 10,
     SENT_BYTES_MAX = 8 << 20,
     TICK_MS = 1000,
-    PATIENCE_MS = 20000,
+    TIMEOUT_MS = 20000,
     IDLE_TICKS = 10
 };
 
@@ -25,8 +25,8 @@ struct rocketmq_line {
     UT_hash_handle hh;
     struct rocketmq_server *server;
     char *topic;
-    enum rocketmq_lane lane;
-    bool is_companion;
+    enum rocketmq_line_kind line_kind;
+    bool is_staging;
     struct broker_writer *writer;  // NULL: there is none now
     struct broker_writer_owner owner;
     // Appends, oldest first. The topic has refused the shared entries of the returned ones.
@@ -228,10 +228,10 @@ static void writer_open(struct rocketmq_line *line) {
                                                   .properties_count = 1,
                                                   .has_no_partitions = true,
                                                   .ends_at_quota = true,
-                                                  .expects_topic =
-                                                      line->lane == ROCKETMQ_LANE_VERDICTS,
-                                                  .needs_offsets = !line->is_companion};
-    line->shares = !line->is_companion;
+                                                  .expects_topic = line->line_kind ==
+                                                                   ROCKETMQ_LINE_KIND_VERDICTS,
+                                                  .needs_offsets = !line->is_staging};
+    line->shares = !line->is_staging;
     line->writer = broker_writer_open(line->server->service, &user, &options, &line->owner);
 }
 
@@ -255,7 +255,7 @@ static void failure_handle(struct rocketmq_line *line) {
 static void line_free(struct rocketmq_line *line) {
     struct rocketmq_server *server = line->server;
     if (line->writer) broker_writer_close(line->writer, NULL);
-    HASH_DEL(rocketmq_writing_of(server)->lines[line->lane], line);
+    HASH_DEL(rocketmq_writing_of(server)->lines[line->line_kind], line);
     rt_flush_forget(server->loop, &line->step);
     rt_timer_cancel(&line->tick);
     rt_free(line->topic);
@@ -276,12 +276,12 @@ static void line_step(struct rt_flush *flush) {
 }
 
 // Appends wait for as long as the topic stores others, as under a publish rate. A broker that stops
-// waits for the requests of its connections, so it has less patience.
+// waits for the requests of its connections, so it has a shorter timeout.
 static bool is_overdue(const struct rocketmq_line *line, const struct rocketmq_append *oldest) {
     const uint64_t now_ns = rt_loop_now(line->server->loop);
     if (line->server->is_stopping) return now_ns - oldest->began_ns > TICK_MS * RT_NS_PER_MS;
-    return now_ns - oldest->began_ns > PATIENCE_MS * RT_NS_PER_MS &&
-           now_ns - line->stored_ns > PATIENCE_MS * RT_NS_PER_MS;
+    return now_ns - oldest->began_ns > TIMEOUT_MS * RT_NS_PER_MS &&
+           now_ns - line->stored_ns > TIMEOUT_MS * RT_NS_PER_MS;
 }
 
 static void on_tick(struct rt_timer *timer) {
@@ -294,14 +294,15 @@ static void on_tick(struct rt_timer *timer) {
                      line->why[0] ? NULL : "The topic has not stored the message in time");
 }
 
-static struct rocketmq_line *line_new(struct rocketmq_server *server, enum rocketmq_lane lane,
+static struct rocketmq_line *line_new(struct rocketmq_server *server,
+                                      enum rocketmq_line_kind line_kind,
                                       const struct broker_name *topic) {
     struct rocketmq_line *line = RT_NEW(struct rocketmq_line);
     line->server = server;
-    line->lane = lane;
+    line->line_kind = line_kind;
     line->topic =
         memcpy(rt_alloc_zero(1, topic->full.size + 1), topic->full.data, topic->full.size);
-    line->is_companion = broker_name_is_companion(topic) || broker_name_holds_delays(topic);
+    line->is_staging = broker_name_is_staging(topic) || broker_name_holds_delays(topic);
     line->owner = (struct broker_writer_owner){
         .opened = on_opened, .ended = on_ended, .interrupted = on_interrupted};
     rt_list_init(&line->sent);
@@ -310,8 +311,8 @@ static struct rocketmq_line *line_new(struct rocketmq_server *server, enum rocke
     rt_flush_init(&line->step, line_step, "rocketmq.write");
     rt_timer_init(&line->tick, server->loop, on_tick, "rocketmq.write_tick");
     rt_timer_after(&line->tick, TICK_MS * RT_NS_PER_MS);
-    HASH_ADD_KEYPTR(hh, rocketmq_writing_of(server)->lines[lane], line->topic, topic->full.size,
-                    line);
+    HASH_ADD_KEYPTR(hh, rocketmq_writing_of(server)->lines[line_kind], line->topic,
+                    topic->full.size, line);
     broker_service_ref(server->service);
     return line;
 }
@@ -319,13 +320,13 @@ static struct rocketmq_line *line_new(struct rocketmq_server *server, enum rocke
 void rocketmq_append_start(struct rocketmq_server *server, const struct broker_name *topic,
                            const struct broker_message *messages, size_t count,
                            struct rocketmq_append *append) {
-    const enum rocketmq_lane lane =
-        append->is_verdict ? ROCKETMQ_LANE_VERDICTS : ROCKETMQ_LANE_MESSAGES;
+    const enum rocketmq_line_kind line_kind =
+        append->is_verdict ? ROCKETMQ_LINE_KIND_VERDICTS : ROCKETMQ_LINE_KIND_MESSAGES;
     struct rocketmq_line *line = NULL;
     assert(count);
-    HASH_FIND(hh, rocketmq_writing_of(server)->lines[lane], topic->full.data, topic->full.size,
+    HASH_FIND(hh, rocketmq_writing_of(server)->lines[line_kind], topic->full.data, topic->full.size,
               line);
-    if (!line) line = line_new(server, lane, topic);
+    if (!line) line = line_new(server, line_kind, topic);
     append->line = line;
     append->messages = messages;
     append->count = count;
@@ -338,7 +339,7 @@ void rocketmq_append_start(struct rocketmq_server *server, const struct broker_n
 void rocketmq_lines_close(struct rocketmq_server *server) {
     struct rocketmq_writing *self = rocketmq_writing_of(server);
     self->is_closed = true;
-    for (size_t i = 0; i < ROCKETMQ_LANES; i++)
+    for (size_t i = 0; i < ROCKETMQ_LINE_KINDS; i++)
         for (struct rocketmq_line *line = self->lines[i]; line; line = line->hh.next)
             step_later(line);
 }

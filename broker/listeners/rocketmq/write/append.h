@@ -31,7 +31,8 @@ struct rocketmq_append {
     // -1: it is not known. After a refusal they may be stored nevertheless.
     void (*done)(struct rocketmq_append *append, const struct broker_refusal *refusal,
                  int64_t offset);
-    bool is_verdict;  // it has its own writer, since a full companion holds back that of messages
+    // It has its own writer, since a full staging topic holds back that of messages.
+    bool is_verdict;
 
     struct rt_list link;  // private from here
     struct rocketmq_line *line;
@@ -42,8 +43,8 @@ struct rocketmq_append {
     size_t sharers;             // the appends of the entry
 };
 // `topic` is a partition, or a topic that is not partitioned; it is copied. The messages become one
-// entry. Appends of one loop to a topic keep their order, but see README.md. Only a companion is
-// created, if its namespace permits that, and it has no offsets.
+// entry. Appends of one loop to a topic keep their order, but see README.md. Only a staging topic
+// is created, if its namespace permits that, and it has no offsets.
 void rocketmq_append_start(struct rocketmq_server *server, const struct broker_name *topic,
                            const struct broker_message *messages, size_t count,
                            struct rocketmq_append *append);

@@ -64,7 +64,7 @@ void rocketmq_queue_append(struct rocketmq_request *request, const struct rocket
     struct broker_name name = rocketmq_queue_name(topic, queue, &request->arena);
     if (!due_ms) return rocketmq_append_start(request->server, &name, messages, count, append);
     struct rt_buf full = {0};
-    broker_delays_companion(&name, broker_record_tag(topic->id), &full);
+    broker_delays_staging(&name, broker_record_tag(topic->id), &full);
     const rt_err err = broker_name_parse(rt_buf_bytes(&full), &name);
     assert(!err && broker_name_holds_delays(&name));  // a client's name is short and has no dot
     assert(count == 1);

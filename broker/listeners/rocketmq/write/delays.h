@@ -14,7 +14,7 @@ enum { ROCKETMQ_LEVEL_MAX = 18 };
 const char *rocketmq_delay_of(struct rt_bytes properties, uint64_t now_ms, uint64_t *due_ms);
 
 // As rocketmq_append_start(), for a queue. Unless `due_ms` is 0 there is one message, which is
-// stored in its queue at that time, exactly once. It waits on a companion
+// stored in its queue at that time, exactly once. It waits on a staging topic
 // (broker/names/staging_topics.h), and gets the time as its `deliver_at_ms`. The offset of its
 // result is -1.
 void rocketmq_queue_append(struct rocketmq_request *request, const struct rocketmq_topic *topic,

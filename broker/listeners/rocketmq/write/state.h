@@ -4,10 +4,14 @@
 
 #include "broker/listeners/rocketmq/core/server.h"
 
-enum rocketmq_lane { ROCKETMQ_LANE_MESSAGES, ROCKETMQ_LANE_VERDICTS, ROCKETMQ_LANES };
+enum rocketmq_line_kind {
+    ROCKETMQ_LINE_KIND_MESSAGES,
+    ROCKETMQ_LINE_KIND_VERDICTS,
+    ROCKETMQ_LINE_KINDS
+};
 
 struct rocketmq_writing {
-    struct rocketmq_line *lines[ROCKETMQ_LANES];  // uthash by topic
+    struct rocketmq_line *lines[ROCKETMQ_LINE_KINDS];  // uthash by topic
     struct rt_buf gathered;        // struct broker_message, of an entry that appends share
     struct rt_expander *expander;  // NULL: no body was compressed yet
     bool is_closed;

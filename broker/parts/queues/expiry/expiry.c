@@ -8,8 +8,8 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/expiry/expiring.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/topic/entry_properties.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
@@ -37,7 +37,8 @@ uint64_t broker_expiry_deadline(const struct broker_topic *topic,
 // SETTINGS
 
 // Only administrators can switch expiry on, since it concerns all subscriptions. A half message
-// begins to live when it reaches its topic, and not on its companion, whose name begins with __.
+// begins to live when it reaches its topic, and not on its staging topic, whose name begins with
+// __.
 static bool is_wanted(const struct broker_topic *topic) {
     if (!broker_queue_flag(topic, NULL, BROKER_QUEUE_MODE) &&
         !broker_queue_text(topic, NULL, BROKER_QUEUE_TTL).size &&
@@ -197,15 +198,15 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     if (!subscription)
-        return broker_figure_add(figures, BROKER_FIGURE_WRONG_TTL,
-                                 rt_container_of(part, const struct expiry, part)->wrong);
+        return broker_stat_add(stats, BROKER_STAT_WRONG_TTL,
+                               rt_container_of(part, const struct expiry, part)->wrong);
     const struct expiring *expiring = expiring_of(subscription);
     if (!expiring) return;
-    broker_figure_add(figures, BROKER_FIGURE_EXPIRED, expiring->expired);
+    broker_stat_add(stats, BROKER_STAT_EXPIRED, expiring->expired);
     if (expiring->makes_letters || expiring->letters)
-        queue_dead_letters_figures(expiring->letters, figures);
+        queue_dead_letters_stats(expiring->letters, stats);
 }
 
 const struct broker_part_kind broker_part_expiry = {

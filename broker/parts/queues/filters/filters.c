@@ -6,7 +6,7 @@
 #include "broker/parts/queues/filters/deliveries.h"
 #include "broker/parts/queues/filters/groups.h"
 #include "broker/parts/queues/filters/selection.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
@@ -313,20 +313,20 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     if (!subscription)
-        return broker_figure_add(figures, BROKER_FIGURE_OPAQUE, topic_of(part)->opaque_entries);
+        return broker_stat_add(stats, BROKER_STAT_OPAQUE, topic_of(part)->opaque_entries);
     struct filter_subscription *self = filter_subscription_of(subscription);
     if (!self) return;
     const struct filter_counts *counts = &self->counts;
-    broker_figure_add(figures, BROKER_FIGURE_FILTER_PROCESSED,
-                      counts->accepted + counts->rejected + counts->rescheduled);
-    broker_figure_add(figures, BROKER_FIGURE_FILTER_ACCEPTED, counts->accepted);
-    broker_figure_add(figures, BROKER_FIGURE_FILTER_REJECTED, counts->rejected);
-    broker_figure_add(figures, BROKER_FIGURE_FILTER_RESCHEDULED, counts->rescheduled);
-    broker_figure_add(figures, BROKER_FIGURE_FILTER_UNEXAMINED,
-                      self->sweeper ? queue_sweeper_unexamined(self->sweeper) : 0);
-    broker_figure_add(figures, BROKER_FIGURE_FILTER_UNMATCHED, filter_kept_count(self).unmatched);
+    broker_stat_add(stats, BROKER_STAT_FILTER_PROCESSED,
+                    counts->accepted + counts->rejected + counts->rescheduled);
+    broker_stat_add(stats, BROKER_STAT_FILTER_ACCEPTED, counts->accepted);
+    broker_stat_add(stats, BROKER_STAT_FILTER_REJECTED, counts->rejected);
+    broker_stat_add(stats, BROKER_STAT_FILTER_RESCHEDULED, counts->rescheduled);
+    broker_stat_add(stats, BROKER_STAT_FILTER_UNEXAMINED,
+                    self->sweeper ? queue_sweeper_unexamined(self->sweeper) : 0);
+    broker_stat_add(stats, BROKER_STAT_FILTER_UNMATCHED, filter_kept_count(self).unmatched);
 }
 
 const struct broker_part_kind broker_part_filters = {

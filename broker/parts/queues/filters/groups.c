@@ -114,29 +114,30 @@ void filter_member_remove(struct filter_subscription *self, struct broker_consum
     rt_free(member);
 }
 
-// TAKERS, in the order of broker/topic/takers.h
+// READY CONSUMERS, in the order of broker/topic/ready_consumers.h
 
-struct broker_consumer *filter_taker_prefer(struct broker_consumer *a, struct broker_consumer *b) {
+struct broker_consumer *filter_recipient_prefer(struct broker_consumer *a,
+                                                struct broker_consumer *b) {
     if (!a || !b) return a ? a : b;
     if (a->priority != b->priority) return a->priority < b->priority ? a : b;
     return a->turn < b->turn ? a : b;
 }
 
-static struct broker_consumer *taker_of(struct rt_list *node) {
+static struct broker_consumer *recipient_of(struct rt_list *node) {
     struct broker_consumer *consumer = rt_container_of(node, struct filter_member, link)->consumer;
     return broker_consumer_block(consumer) == BROKER_GOES_ON ? consumer : NULL;
 }
 
-struct broker_consumer *filter_group_taker(const struct filter_group *group) {
+struct broker_consumer *filter_group_recipient(const struct filter_group *group) {
     struct broker_consumer *first = NULL;
-    rt_list_each (node, &group->members) first = filter_taker_prefer(first, taker_of(node));
+    rt_list_each (node, &group->members) first = filter_recipient_prefer(first, recipient_of(node));
     return first;
 }
 
 static uint64_t permits_of(const struct filter_group *group) {
     uint64_t permits = 0;
     rt_list_each (node, &group->members) {
-        const struct broker_consumer *consumer = taker_of(node);
+        const struct broker_consumer *consumer = recipient_of(node);
         if (consumer) permits += (uint64_t)consumer->permits;
         if (permits >= FEED_MAX) return FEED_MAX;
     }

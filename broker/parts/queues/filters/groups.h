@@ -17,9 +17,10 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
 void filter_member_remove(struct filter_subscription *self, struct broker_consumer *consumer);
 
 // Returns the one of the two that is to get the next entry. Each may be NULL.
-struct broker_consumer *filter_taker_prefer(struct broker_consumer *a, struct broker_consumer *b);
+struct broker_consumer *filter_recipient_prefer(struct broker_consumer *a,
+                                                struct broker_consumer *b);
 // Returns the member that gets the next entry; NULL: none has permits.
-struct broker_consumer *filter_group_taker(const struct filter_group *group);
+struct broker_consumer *filter_group_recipient(const struct filter_group *group);
 // Whether kept entries wait to be offered to the group.
 bool filter_group_is_behind(const struct filter_group *group);
 

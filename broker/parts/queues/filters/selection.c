@@ -71,16 +71,16 @@ static bool has_to_queue(const struct filter_subscription *self, const struct fi
 
 // Returns the first consumer that accepts the entry and has permits, or NULL. Marks the groups for
 // which the entry would have to wait.
-static struct broker_consumer *taker_find(struct filter_subscription *self,
-                                          const struct filter_view *view, uint64_t ordinal,
-                                          bool *is_of_interest) {
+static struct broker_consumer *recipient_find(struct filter_subscription *self,
+                                              const struct filter_view *view, uint64_t ordinal,
+                                              bool *is_of_interest) {
     struct broker_consumer *first = NULL;
     for (struct filter_group *group = self->groups; group; group = group->hh.next) {
         enum interest interest = interest_of(self, group, view);
         *is_of_interest |= interest != NO_INTEREST;
         group->is_owed = interest == INTEREST;
         if (group->is_owed && !has_to_queue(self, group, ordinal))
-            first = filter_taker_prefer(first, filter_group_taker(group));
+            first = filter_recipient_prefer(first, filter_group_recipient(group));
     }
     return first;
 }
@@ -118,9 +118,9 @@ enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *se
     if (!is_taken && !filter_groups_judge(self, view.opened)) return BROKER_DISPATCH_WAIT;
     bool was_kept = filter_kept_remove(self, ordinal), is_of_interest = false;
     if (is_taken) return BROKER_DISPATCH_SEND;
-    struct broker_consumer *taker = taker_find(self, &view, ordinal, &is_of_interest);
-    if (taker) {
-        *consumer = taker;
+    struct broker_consumer *recipient = recipient_find(self, &view, ordinal, &is_of_interest);
+    if (recipient) {
+        *consumer = recipient;
         return BROKER_DISPATCH_SEND;
     }
     if (!is_of_interest && !self->keepers) return entry_drop(self, &view, ordinal);

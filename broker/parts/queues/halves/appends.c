@@ -1,10 +1,10 @@
 // Records on their way to the log, and what follows once they are stored.
-#include "broker/parts/queues/halves/companion.h"
+#include "broker/parts/queues/halves/staging.h"
 #include "broker/topic/events.h"
 
-enum half_judgement companion_judge(const struct broker_halves *self,
-                                    const struct half_message *message, uint64_t now_ms,
-                                    struct half_record *record) {
+enum half_judgement staging_judge(const struct broker_halves *self,
+                                  const struct half_message *message, uint64_t now_ms,
+                                  struct half_record *record) {
     *record = (struct half_record){.kind = HALF_RECORD_LETTER, .at_ms = now_ms};
     if (message->fault) return HALF_STORE;
     record->key = half_key_of(message->id);
@@ -20,7 +20,7 @@ static void subscriptions_ack(const struct broker_halves *self, uint64_t ordinal
         (void)broker_subscription_ack(subscription, ordinal, NULL, 0);
 }
 
-void companion_settle(struct broker_halves *self, struct half_settled settled) {
+void staging_settle(struct broker_halves *self, struct half_settled settled) {
     for (unsigned i = 0; i < settled.count; i++) {
         (void)managed_cursor_ack(self->cursor, settled.ordinals[i]);
         subscriptions_ack(self, settled.ordinals[i]);
@@ -34,8 +34,8 @@ static void verdict_complete(struct rt_task *task) {
     verdict->done(verdict, verdict->err);
 }
 
-void companion_verdict_finish(struct broker_halves *self, struct broker_half_verdict *verdict,
-                              rt_err err) {
+void staging_verdict_finish(struct broker_halves *self, struct broker_half_verdict *verdict,
+                            rt_err err) {
     verdict->err = err;
     rt_task_init(&verdict->task, verdict_complete, "broker.half_verdict");
     rt_defer(self->part.topic->loop, &verdict->task);
@@ -43,11 +43,11 @@ void companion_verdict_finish(struct broker_halves *self, struct broker_half_ver
 
 // APPENDS
 
-struct half_append *companion_append_begin(struct broker_halves *self,
-                                           const struct half_append *wanted) {
+struct half_append *staging_append_begin(struct broker_halves *self,
+                                         const struct half_append *wanted) {
     struct half_append *append = RT_NEW(struct half_append);
     *append = *wanted;
-    append->companion = self;
+    append->staging = self;
     rt_list_push_back(&self->appends, &append->link);
     half_table_begin(&self->table, &append->record, append->is_copy);
     self->copies += append->is_copy;
@@ -80,7 +80,7 @@ static void record_apply(struct broker_halves *self, const struct half_append *a
                          uint64_t ordinal) {
     const struct half_record *record = &append->record;
     if (ordinal) record_report(self, append, ordinal);
-    companion_settle(self, half_table_end(&self->table, record, append->is_copy, ordinal));
+    staging_settle(self, half_table_end(&self->table, record, append->is_copy, ordinal));
     if (!ordinal) return;
     if (record->kind != HALF_RECORD_CHECK) subscriptions_ack(self, ordinal);
     if (record->kind == HALF_RECORD_LETTER)
@@ -89,9 +89,9 @@ static void record_apply(struct broker_halves *self, const struct half_append *a
 
 // The entry of a failed append may still be found in the log. So no further request can be judged,
 // and the topic is loaded again.
-void companion_append_end(struct half_append *append, bool is_appended, uint64_t ordinal,
-                          rt_err err) {
-    struct broker_halves *self = append->companion;
+void staging_append_end(struct half_append *append, bool is_appended, uint64_t ordinal,
+                        rt_err err) {
+    struct broker_halves *self = append->staging;
     rt_list_remove(&append->link);
     self->copies -= append->is_copy;
     if (self->is_serving) {
@@ -99,26 +99,26 @@ void companion_append_end(struct half_append *append, bool is_appended, uint64_t
         self->is_serving = !self->is_broken;
         self->is_resume_due |= is_appended;
         if (self->is_serving) record_apply(self, append, err ? 0 : ordinal);
-        companion_changed(self);
+        staging_changed(self);
     }
-    if (append->verdict && is_appended) companion_verdict_finish(self, append->verdict, err);
+    if (append->verdict && is_appended) staging_verdict_finish(self, append->verdict, err);
     rt_free(append);
 }
 
 static void on_added(struct managed_add *add, rt_err err) {
     struct half_append *append = rt_container_of(add, struct half_append, add);
-    struct broker_halves *self = append->companion;
-    companion_append_end(append, true, add->ordinal, err);
+    struct broker_halves *self = append->staging;
+    staging_append_end(append, true, add->ordinal, err);
     if (self->is_serving) broker_topic_wake(self->part.topic);
 }
 
-rt_err companion_append(struct broker_halves *self, const struct half_append *wanted,
-                        struct rt_bytes entry) {
+rt_err staging_append(struct broker_halves *self, const struct half_append *wanted,
+                      struct rt_bytes entry) {
     struct broker_topic *topic = self->part.topic;
-    struct half_append *append = companion_append_begin(self, wanted);
+    struct half_append *append = staging_append_begin(self, wanted);
     struct rt_slice slice = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, entry);
     rt_err err = managed_ledger_append(topic->log, &append->add, slice, on_added);
     rt_slice_drop(&slice);
-    if (err) companion_append_end(append, false, 0, err);
+    if (err) staging_append_end(append, false, 0, err);
     return err;
 }

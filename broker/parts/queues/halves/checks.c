@@ -1,9 +1,9 @@
-// What time does to a companion: open messages are checked and parked, and outcomes are forgotten.
-// Checking and parking append a copy of the message, which replaces the one before.
+// What time does to a staging topic: open messages are checked and parked, and outcomes are
+// forgotten. Checking and parking append a copy of the message, which replaces the one before.
 #include <stdlib.h>
 
 #include "broker/names/staging_topics.h"
-#include "broker/parts/queues/halves/companion.h"
+#include "broker/parts/queues/halves/staging.h"
 #include "broker/storage/log/readers/scattered_read.h"
 
 enum {
@@ -28,7 +28,7 @@ struct pick {
 };
 
 struct half_copying {
-    struct broker_halves *companion;
+    struct broker_halves *staging;
     struct managed_read read;
     unsigned count;
     struct pick picks[PICKS_MAX];
@@ -38,7 +38,7 @@ static struct broker_subscription *checks_of(const struct broker_halves *self) {
     return broker_topic_subscription(self->part.topic, RT_BYTES_LITERAL(BROKER_HALF_CHECKS));
 }
 
-unsigned companion_checkers(const struct broker_halves *self) {
+unsigned staging_checkers(const struct broker_halves *self) {
     const struct broker_subscription *checks = checks_of(self);
     return checks ? checks->consumer_count : 0;
 }
@@ -59,7 +59,7 @@ static rt_err copy_append(struct broker_halves *self, const struct broker_entry_
     const struct half_append wanted = {.record = *record, .is_copy = !fault};
     struct rt_buf entry = {0};
     rt_err err = half_record_stamp(facts, record, fault, &entry);
-    if (!err) err = companion_append(self, &wanted, rt_buf_bytes(&entry));
+    if (!err) err = staging_append(self, &wanted, rt_buf_bytes(&entry));
     rt_buf_fini(&entry);
     return err;
 }
@@ -90,7 +90,7 @@ static void message_copy(struct broker_halves *self, const struct managed_entry 
     struct half_item *item = half_items_find(&self->table.items, half_key_of(message.id));
     if (!item || !half_item_is_open(item) || item->message != entry->ordinal) return;
     if (item->stores_verdict || item->stores_copy) return;
-    uint64_t now_ms = companion_now_ms(self);
+    uint64_t now_ms = staging_now_ms(self);
     struct half_record record = {.kind = item->state == HALF_PARKED ? HALF_RECORD_PARKED : kind,
                                  .key = item->key,
                                  .at_ms = prepared_ms(item),
@@ -120,7 +120,7 @@ static void unreadable_postpone(struct broker_halves *self, const struct pick *p
 
 static void on_read(struct managed_read *read, rt_err err) {
     struct half_copying *copying = rt_container_of(read, struct half_copying, read);
-    struct broker_halves *self = copying->companion;
+    struct broker_halves *self = copying->staging;
     unsigned at = 0;
     for (unsigned i = 0; i < read->count && !err && self->is_serving; i++) {
         const struct managed_entry *entry = &read->entries[i];
@@ -132,7 +132,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     managed_read_fini(read);
     rt_free(copying);
     self->copying = NULL;
-    if (self->is_serving) companion_changed(self);
+    if (self->is_serving) staging_changed(self);
     broker_topic_drop(self->part.topic);
 }
 
@@ -167,7 +167,7 @@ static void due_pick(struct broker_halves *self, struct half_item *item, uint64_
                      struct half_copying *copying) {
     struct half_items *items = &self->table.items;
     const struct broker_subscription *checks = checks_of(self);
-    uint64_t now_ms = companion_now_ms(self);
+    uint64_t now_ms = staging_now_ms(self);
     bool has_checker = checks && checks->consumer_count;
     bool is_unanswered = has_checker && item->checks &&
                          !broker_acks_has(broker_subscription_acks(checks), item->message);
@@ -189,7 +189,7 @@ static void due_pick(struct broker_halves *self, struct half_item *item, uint64_
 
 static void checks_pick(struct broker_halves *self, struct half_copying *copying) {
     struct half_items *items = &self->table.items;
-    uint64_t now_ms = companion_now_ms(self), room = room_for_checks(self);
+    uint64_t now_ms = staging_now_ms(self), room = room_for_checks(self);
     for (unsigned i = 0; i < ITEMS_AT_ONCE && copying->count < PICKS_MAX; i++) {
         struct half_item *item = half_items_first(items, HALF_LINE_UNASKED);
         if (item && !room && now_ms < parking_ms(self, item)) item = NULL;
@@ -215,12 +215,12 @@ static void carried_pick(struct broker_halves *self, struct half_copying *copyin
 }
 
 // The distance grows with the table, so that the copies are a small part of the log.
-void companion_carry_forward(struct broker_halves *self) {
+void staging_carry_forward(struct broker_halves *self) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
     uint64_t distance = CARRY_MIN + 4 * (uint64_t)self->table.items.count;
     self->carry_next = managed_cursor_acks(self->cursor)->done + 1;
     self->carry_last = last > self->carry_next + distance ? last - distance : 0;
-    companion_changed(self);
+    staging_changed(self);
 }
 
 // THE TIMER
@@ -235,14 +235,14 @@ static uint64_t resend_end_ms(const struct broker_halves *self) {
 }
 
 static void outcomes_forget(struct broker_halves *self) {
-    uint64_t now_ms = companion_now_ms(self), remember_ms = self->settings.remember_ms;
+    uint64_t now_ms = staging_now_ms(self), remember_ms = self->settings.remember_ms;
     bool forgets = now_ms >= resend_end_ms(self) && now_ms >= remember_ms;
     struct half_settled settled;
     for (unsigned i = 0; i < ITEMS_AT_ONCE; i++) {
         if (!half_table_forget(&self->table, forgets ? now_ms - remember_ms : 0, OUTCOMES_MAX,
                                &settled))
             return;
-        companion_settle(self, settled);
+        staging_settle(self, settled);
     }
 }
 
@@ -252,7 +252,7 @@ static void timer_fire(struct rt_timer *timer) {
     outcomes_forget(self);
     if (may_pick(self)) {
         struct half_copying *copying = RT_NEW(struct half_copying);
-        copying->companion = self;
+        copying->staging = self;
         checks_pick(self, copying);
         if (!copying->count) carried_pick(self, copying);
         if (copying->count)
@@ -260,7 +260,7 @@ static void timer_fire(struct rt_timer *timer) {
         else
             rt_free(copying);
     }
-    companion_checks_plan(self);
+    staging_checks_plan(self);
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b) {
@@ -274,15 +274,15 @@ static uint64_t next_pick_ms(const struct broker_halves *self, uint64_t now_ms) 
     if (self->carry_last || (unasked && room_for_checks(self))) return now_ms;
     if (!unasked) return next_ms;
     // Nothing reports that a checker has acknowledged its backlog.
-    if (companion_checkers(self)) next_ms = earlier(next_ms, now_ms + AGAIN_MS);
+    if (staging_checkers(self)) next_ms = earlier(next_ms, now_ms + AGAIN_MS);
     return earlier(next_ms, parking_ms(self, unasked));
 }
 
 // It wakes at least once a minute, since the wall clock may be set.
-void companion_checks_plan(struct broker_halves *self) {
+void staging_checks_plan(struct broker_halves *self) {
     const struct half_items *items = &self->table.items;
     const struct half_item *outcome = half_items_first(items, HALF_LINE_OUTCOMES);
-    uint64_t now_ms = companion_now_ms(self), next_ms = now_ms + RESEND_MS;
+    uint64_t now_ms = staging_now_ms(self), next_ms = now_ms + RESEND_MS;
     if (!items->count) return rt_timer_cancel(&self->timer);
     if (may_pick(self)) next_ms = earlier(next_ms, next_pick_ms(self, now_ms));
     if (outcome && !outcome->stores_message && !outcome->stores_verdict) {
@@ -294,6 +294,6 @@ void companion_checks_plan(struct broker_halves *self) {
     rt_timer_after(&self->timer, next_ms > now_ms ? (next_ms - now_ms) * RT_NS_PER_MS : 0);
 }
 
-void companion_checks_init(struct broker_halves *self) {
+void staging_checks_init(struct broker_halves *self) {
     rt_timer_init(&self->timer, self->part.topic->loop, timer_fire, "broker.half_checks");
 }

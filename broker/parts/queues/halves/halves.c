@@ -1,12 +1,12 @@
-// The row of half messages: the life of a companion, and what it shows to the core.
+// The row of half messages: the life of a staging topic, and what it shows to the core.
 #include <assert.h>
 
 #include "broker/names/staging_topics.h"
 #include "broker/parts/parts.h"
-#include "broker/parts/queues/halves/companion.h"
-#include "broker/parts/queues/shared/companions.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/halves/staging.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/staging_topics.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/blocked_reason.h"
 
@@ -22,17 +22,17 @@ enum {
     LOG_LINES_PER_S = 5
 };
 
-static struct broker_halves *companion_of_part(const struct broker_part *part) {
+static struct broker_halves *staging_of_part(const struct broker_part *part) {
     return rt_container_of(part, struct broker_halves, part);
 }
 
-static struct broker_halves *companion_of(const struct broker_topic *topic) {
+static struct broker_halves *staging_of(const struct broker_topic *topic) {
     const struct broker_part *part = broker_part_of(topic, &broker_part_halves);
-    return part ? companion_of_part(part) : NULL;
+    return part ? staging_of_part(part) : NULL;
 }
 
 struct broker_halves *broker_halves_of(const struct broker_topic *topic) {
-    struct broker_halves *self = companion_of(topic);
+    struct broker_halves *self = staging_of(topic);
     return self && self->is_serving ? self : NULL;
 }
 
@@ -69,7 +69,7 @@ static void on_settings_change(struct broker_topic *topic) {
     topic->settings.idle_s =
         (uint32_t)within(self->settings.remember_ms / 1000 + 1, topic->settings.idle_s, UINT32_MAX);
     self->is_resume_due = true;
-    companion_changed(self);
+    staging_changed(self);
 }
 
 // LOADING AND CLOSING
@@ -87,11 +87,11 @@ static void flush_run(struct rt_flush *flush) {
     self->is_resume_due = false;
     if (resumes) {
         self->has_waiters = false;
-        companion_verdicts_resume(self);
+        staging_verdicts_resume(self);
         broker_topic_resume(topic);
     }
-    companion_moves_run(self);
-    companion_checks_plan(self);
+    staging_moves_run(self);
+    staging_checks_plan(self);
 }
 
 static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
@@ -105,7 +105,7 @@ static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report
 
 static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;
-    if (!broker_name_is_companion(&topic->name) || managed_ledger_is_shadow(topic->log)) return;
+    if (!broker_name_is_staging(&topic->name) || managed_ledger_is_shadow(topic->log)) return;
     struct broker_halves *self = RT_NEW(struct broker_halves);
     broker_part_add(topic, &self->part, &broker_part_halves);
     self->table.items.seed = rt_random_below(rt_loop_random(topic->loop), UINT64_MAX);
@@ -115,12 +115,12 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     rt_flush_init(&self->flush, flush_run, "broker.halves");
     self->gaps.tell = gaps_tell;
     rt_list_push_back(&topic->topics->gap_sources, &self->gaps.link);
-    companion_moves_init(self);
-    companion_checks_init(self);
+    staging_moves_init(self);
+    staging_checks_init(self);
     settings_read(self);
     managed_ledger_date_new_ledgers(topic->log);
-    queue_companion_enlist(topic);
-    companion_load(self);
+    queue_staging_enlist(topic);
+    staging_load(self);
 }
 
 static void on_cursor_closed(struct rt_task *task) {
@@ -128,7 +128,7 @@ static void on_cursor_closed(struct rt_task *task) {
 }
 
 static void on_topic_close(struct broker_part *part, bool deletes) {
-    struct broker_halves *self = companion_of_part(part);
+    struct broker_halves *self = staging_of_part(part);
     struct managed_cursor *cursor = self->cursor;
     size_t unfinished = half_table_unfinished(&self->table);
     if (deletes && unfinished)
@@ -137,8 +137,8 @@ static void on_topic_close(struct broker_part *part, bool deletes) {
     self->is_serving = self->is_broken = false;
     self->cursor = NULL;
     rt_timer_cancel(&self->timer);
-    companion_moves_close(self);
-    companion_verdicts_resume(self);
+    staging_moves_close(self);
+    staging_verdicts_resume(self);
     if (!cursor) return;
     broker_topic_hold(part->topic);
     rt_task_init(&self->closed, on_cursor_closed, "broker.halves_closed");
@@ -149,7 +149,7 @@ static void on_topic_close(struct broker_part *part, bool deletes) {
 }
 
 static void destroy(struct broker_part *part) {
-    struct broker_halves *self = companion_of_part(part);
+    struct broker_halves *self = staging_of_part(part);
     assert(rt_list_is_empty(&self->appends) && !self->copying);
     rt_flush_forget(part->topic->loop, &self->flush);
     rt_list_remove(&self->gaps.link);
@@ -161,13 +161,13 @@ static void destroy(struct broker_part *part) {
 // KEEPING ENTRIES
 
 static bool is_in_use(const struct broker_part *part) {
-    const struct broker_halves *self = companion_of_part(part);
+    const struct broker_halves *self = staging_of_part(part);
     return half_table_unfinished(&self->table) || self->waiting_letters.count ||
            self->letters.count;
 }
 
 static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
-    const struct broker_halves *self = companion_of_part(part);
+    const struct broker_halves *self = staging_of_part(part);
     if (!self->is_serving) return false;
     uint64_t settled = managed_cursor_acks(self->cursor)->done;
     if (settled < *consumed) *consumed = settled;
@@ -176,12 +176,12 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
 
 // A subscription that was reset, or that a crash has left behind, would keep settled records.
 static void on_periodic_check(struct broker_part *part) {
-    struct broker_halves *self = companion_of_part(part);
+    struct broker_halves *self = staging_of_part(part);
     if (!self->is_serving) return;
     for (struct broker_subscription *subscription = part->topic->subscriptions; subscription;
          subscription = subscription->hh.next)
         (void)broker_subscription_pass(subscription, managed_cursor_acks(self->cursor)->done);
-    companion_carry_forward(self);
+    staging_carry_forward(self);
 }
 
 struct truncation_refusal {
@@ -216,7 +216,7 @@ static bool reject_producer(const struct broker_topic *topic,
     const char *why = NULL;
     if (role == BROKER_HALF_INVALID)
         why = BROKER_HALF_NAME_RULE;
-    else if (role == BROKER_HALF_COMPANION && producer->is_replicator)
+    else if (role == BROKER_HALF_STAGING && producer->is_replicator)
         why = "Half messages are not replicated";
     else if (role == BROKER_HALF_LETTERS &&
              !rt_bytes_starts_with(producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX)))
@@ -227,13 +227,13 @@ static bool reject_producer(const struct broker_topic *topic,
 
 static void on_consumer_added(struct broker_consumer *consumer) {
     struct broker_halves *self = broker_halves_of(consumer->subscription->topic);
-    if (self) companion_changed(self);
+    if (self) staging_changed(self);
 }
 
 static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
                                                   const struct managed_entry *entry,
                                                   const struct broker_entry_facts *facts) {
-    const struct broker_halves *self = companion_of(subscription->topic);
+    const struct broker_halves *self = staging_of(subscription->topic);
     struct half_record record;
     if (!self) return BROKER_DISPATCH_SEND;
     if (!self->is_serving) return BROKER_DISPATCH_WAIT;
@@ -246,12 +246,12 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
     return is_current ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
 }
 
-// FIGURES
+// STATISTICS
 
 static bool get_blocked_reason(const struct broker_part *part,
                                const struct broker_subscription *subscription,
                                struct broker_blocked_reason *why) {
-    const struct broker_halves_summary summary = broker_halves_summary(companion_of_part(part));
+    const struct broker_halves_summary summary = broker_halves_summary(staging_of_part(part));
     (void)subscription;
     *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVE_STUCK,
                                           .count = summary.moving + summary.letters,
@@ -261,24 +261,24 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
-    const struct broker_halves *self = companion_of_part(part);
+                      struct broker_feature_stats *stats) {
+    const struct broker_halves *self = staging_of_part(part);
     if (subscription) return;
     const struct broker_halves_summary summary = broker_halves_summary(self);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_OPEN, summary.open);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_PARKED, summary.parked);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_MOVING, summary.moving);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_STUCK, summary.trouble[0] != '\0');
-    broker_figure_add(figures, BROKER_FIGURE_HALF_MEMORY, half_items_bytes(&self->table.items));
-    broker_figure_add(figures, BROKER_FIGURE_HALF_PREPARED, self->counts.prepared);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_DELIVERED, self->counts.delivered);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_ROLLED_BACK, self->counts.rolled_back);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_CHECKS, self->counts.checks);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_LETTERS, self->counts.letters);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_DUPLICATES, self->counts.duplicates);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_CONFLICTS, self->counts.conflicts);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_UNMATCHED, self->counts.unmatched);
-    broker_figure_add(figures, BROKER_FIGURE_HALF_WRONG_VALUES, self->counts.wrong_values);
+    broker_stat_add(stats, BROKER_STAT_HALF_OPEN, summary.open);
+    broker_stat_add(stats, BROKER_STAT_HALF_PARKED, summary.parked);
+    broker_stat_add(stats, BROKER_STAT_HALF_MOVING, summary.moving);
+    broker_stat_add(stats, BROKER_STAT_HALF_STUCK, summary.trouble[0] != '\0');
+    broker_stat_add(stats, BROKER_STAT_HALF_MEMORY, half_items_bytes(&self->table.items));
+    broker_stat_add(stats, BROKER_STAT_HALF_PREPARED, self->counts.prepared);
+    broker_stat_add(stats, BROKER_STAT_HALF_DELIVERED, self->counts.delivered);
+    broker_stat_add(stats, BROKER_STAT_HALF_ROLLED_BACK, self->counts.rolled_back);
+    broker_stat_add(stats, BROKER_STAT_HALF_CHECKS, self->counts.checks);
+    broker_stat_add(stats, BROKER_STAT_HALF_LETTERS, self->counts.letters);
+    broker_stat_add(stats, BROKER_STAT_HALF_DUPLICATES, self->counts.duplicates);
+    broker_stat_add(stats, BROKER_STAT_HALF_CONFLICTS, self->counts.conflicts);
+    broker_stat_add(stats, BROKER_STAT_HALF_UNMATCHED, self->counts.unmatched);
+    broker_stat_add(stats, BROKER_STAT_HALF_WRONG_VALUES, self->counts.wrong_values);
 }
 
 const struct broker_part_kind broker_part_halves = {
@@ -295,9 +295,9 @@ const struct broker_part_kind broker_part_halves = {
     .on_periodic_check = on_periodic_check,
     .limit_trim = limit_trim,
     .save_before_truncate = save_before_truncate,
-    .check_publish = companion_publish,
-    .rewrite_entry = companion_stamps,
-    .on_append_done = companion_stored,
+    .check_publish = staging_publish,
+    .rewrite_entry = staging_stamps,
+    .on_append_done = staging_stored,
     .get_blocked_reason = get_blocked_reason,
     .add_stats = add_stats,
 };

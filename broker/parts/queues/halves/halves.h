@@ -9,8 +9,8 @@
 
 struct broker_halves;
 
-// Returns the half messages of a companion, valid while the topic is held. NULL: it is no
-// companion, or it is being loaded or closed.
+// Returns the half messages of a staging topic, valid while the topic is held. NULL: it is no
+// staging topic, or it is being loaded or closed.
 struct broker_halves *broker_halves_of(const struct broker_topic *topic);
 
 const char *broker_half_state_name(enum half_state state);  // "open", "rolledBack" ...

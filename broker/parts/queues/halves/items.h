@@ -1,4 +1,5 @@
-// The ids that a companion knows, by the hash of the id, and the lines in which they wait. Pure.
+// The ids that a staging topic knows, by the hash of the id, and the lines in which they wait.
+// Pure.
 //
 // An item takes 56 bytes, its slot in the index 5 to 11, and its place in a line 4 to 8.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_HALVES_ITEMS_H

@@ -1,7 +1,7 @@
 // Moves committed messages to the target, and dead letters to their topic. Each has a mover of its
 // own, so that a dead-letter topic that refuses delays no commit.
 #include "broker/names/staging_topics.h"
-#include "broker/parts/queues/halves/companion.h"
+#include "broker/parts/queues/halves/staging.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/topic/events.h"
 
@@ -24,13 +24,12 @@ static struct half_move *move_of(struct queue_move *move) {
 
 static void move_add(struct half_route *route, struct half_item *item, uint64_t ordinal,
                      uint64_t order) {
-    const struct broker_ledger_list *spans =
-        managed_ledger_spans(route->companion->part.topic->log);
+    const struct broker_ledger_list *spans = managed_ledger_spans(route->staging->part.topic->log);
     struct half_move *move = RT_NEW(struct half_move);
     move->item = item;
     move->move.ordinal = ordinal;
     move->move.order = broker_position_of(spans, order);
-    move->move.may_be_stored = order <= route->companion->replayed;
+    move->move.may_be_stored = order <= route->staging->replayed;
     // It has to be the same after a reload, and should not follow the pattern of the log's entries.
     move->move.number = item ? item->key.words[1] : ordinal;
     rt_list_push_back(&route->moves, &move->link);
@@ -47,7 +46,7 @@ static void move_free(struct half_route *route, struct half_move *move) {
 
 static void move_report(const struct half_route *route, const struct queue_move *move, rt_err err,
                         const struct client_id *id) {
-    struct broker_topic *topic = route->companion->part.topic;
+    struct broker_topic *topic = route->staging->part.topic;
     if (!err) {
         BROKER_HAPPENED(topic, BROKER_EVENT_MOVED, move->ordinal, move->ordinal,
                         .text = queue_mover_target(route->mover),
@@ -93,7 +92,7 @@ static bool has_unsettled_move(const struct broker_halves *self) {
     return false;
 }
 
-void companion_routing_set(struct broker_halves *self, struct queue_routing routing) {
+void staging_routing_set(struct broker_halves *self, struct queue_routing routing) {
     const struct proto_ml_number numbers[] = {
         {ROUTING_PARTITIONS, routing.partitions},
         {ROUTING_MURMUR, routing.hashing == CLIENT_HASH_MURMUR3}};
@@ -102,16 +101,16 @@ void companion_routing_set(struct broker_halves *self, struct queue_routing rout
 
 static void routing_store(struct broker_halves *self) {
     self->is_routing_due = false;
-    companion_routing_set(self, self->next_routing);
+    staging_routing_set(self, self->next_routing);
     broker_topic_hold(self->part.topic);
     managed_cursor_flush(self->cursor, &self->routing_flush, on_routing_stored);
 }
 
 static void commits_reroute(struct queue_mover_owner *owner, struct queue_routing routing) {
-    struct broker_halves *self = route_of(owner)->companion;
+    struct broker_halves *self = route_of(owner)->staging;
     self->next_routing = routing;
     self->is_routing_due = true;
-    companion_changed(self);
+    staging_changed(self);
 }
 
 // COMMITTED MESSAGES
@@ -142,11 +141,11 @@ static bool commit_prepare(struct queue_mover_owner *owner, struct queue_move *c
 static bool early_commit_replace(struct broker_halves *self, const struct half_move *move) {
     const struct half_append wanted = {.record = {.kind = HALF_RECORD_MOVED,
                                                   .key = move->item->key,
-                                                  .at_ms = companion_now_ms(self)}};
+                                                  .at_ms = staging_now_ms(self)}};
     struct rt_buf entry = {0};
     if (!move->id.size) return false;
     half_record_write(rt_buf_bytes(&move->id), &wanted.record, &entry);
-    rt_err err = companion_append(self, &wanted, rt_buf_bytes(&entry));
+    rt_err err = staging_append(self, &wanted, rt_buf_bytes(&entry));
     rt_buf_fini(&entry);
     return !err;
 }
@@ -154,15 +153,15 @@ static bool early_commit_replace(struct broker_halves *self, const struct half_m
 static void commit_moved(struct queue_mover_owner *owner, struct queue_move *core, rt_err err,
                          const struct client_id *id) {
     struct half_route *route = route_of(owner);
-    struct broker_halves *self = route->companion;
+    struct broker_halves *self = route->staging;
     struct half_move *move = move_of(core);
     move_report(route, core, err, id);
     self->counts.delivered += !err;
     if (self->is_serving && !early_commit_replace(self, move))
-        companion_settle(self, half_table_moved(&self->table, move->item, companion_now_ms(self)));
+        staging_settle(self, half_table_moved(&self->table, move->item, staging_now_ms(self)));
     move_free(route, move);
     self->is_resume_due = true;
-    companion_changed(self);
+    staging_changed(self);
 }
 
 static void route_close(struct half_route *route) {
@@ -209,7 +208,7 @@ static bool letter_prepare(struct queue_mover_owner *owner, struct queue_move *m
                            struct queue_move_edit *edit) {
     static const char *const removed[] = {HALF_PROPERTY_RECORD, "queue.ttl", "queue.expiresAt",
                                           "JMSExpiration", NULL};
-    const struct broker_topic *topic = route_of(owner)->companion->part.topic;
+    const struct broker_topic *topic = route_of(owner)->staging->part.topic;
     struct proto_pulsar_property *added = rt_arena_zero(arena, 2, sizeof(*added));
     (void)move;
     added[0] =
@@ -226,12 +225,12 @@ static bool letter_prepare(struct queue_mover_owner *owner, struct queue_move *m
 static void letter_moved(struct queue_mover_owner *owner, struct queue_move *move, rt_err err,
                          const struct client_id *id) {
     struct half_route *route = route_of(owner);
-    struct broker_halves *self = route->companion;
+    struct broker_halves *self = route->staging;
     move_report(route, move, err, id);
     self->counts.letters += !err;
-    companion_settle(self, (struct half_settled){{move->ordinal}, 1});
+    staging_settle(self, (struct half_settled){{move->ordinal}, 1});
     move_free(route, move_of(move));
-    companion_changed(self);
+    staging_changed(self);
 }
 
 static void letters_open(struct broker_halves *self) {
@@ -259,22 +258,22 @@ static void letters_run(struct broker_halves *self) {
 
 // BOTH
 
-void companion_moves_init(struct broker_halves *self) {
-    self->commits = (struct half_route){.companion = self,
+void staging_moves_init(struct broker_halves *self) {
+    self->commits = (struct half_route){.staging = self,
                                         .owner = {commit_prepare, commit_moved, commits_reroute}};
     self->letters = (struct half_route){
-        .companion = self, .owner = {.prepare = letter_prepare, .moved = letter_moved}};
+        .staging = self, .owner = {.prepare = letter_prepare, .moved = letter_moved}};
     rt_list_init(&self->commits.moves);
     rt_list_init(&self->letters.moves);
 }
 
-void companion_moves_run(struct broker_halves *self) {
+void staging_moves_run(struct broker_halves *self) {
     if (self->is_routing_due && !has_unsettled_move(self)) routing_store(self);
     commits_run(self);
     letters_run(self);
 }
 
-void companion_moves_close(struct broker_halves *self) {
+void staging_moves_close(struct broker_halves *self) {
     route_close(&self->commits);
     route_close(&self->letters);
 }

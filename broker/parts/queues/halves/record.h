@@ -1,5 +1,5 @@
-// The entries of a companion: what clients send, and the stamp by which the broker makes a record
-// of it. README.md has the format. Pure.
+// The entries of a staging topic: what clients send, and the stamp by which the broker makes a
+// record of it. README.md has the format. Pure.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_HALVES_RECORD_H
 #define GEMINGA_BROKER_PARTS_QUEUES_HALVES_RECORD_H
 

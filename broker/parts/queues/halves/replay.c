@@ -1,12 +1,12 @@
-// Loads a companion: opens its cursor, and applies the records that the cursor has not
+// Loads a staging topic: opens its cursor, and applies the records that the cursor has not
 // acknowledged.
 #include "broker/names/staging_topics.h"
-#include "broker/parts/queues/halves/companion.h"
+#include "broker/parts/queues/halves/staging.h"
 #include "broker/records/partitions.h"
 #include "broker/storage/log/readers/scan.h"
 
 struct replay {
-    struct broker_halves *companion;
+    struct broker_halves *staging;
     struct managed_cursor_open open;
     struct managed_scan scan;
     struct meta_record_op target;
@@ -15,11 +15,11 @@ struct replay {
 };
 
 static void replay_end(struct replay *replay, rt_err err, const char *why) {
-    struct broker_halves *self = replay->companion;
+    struct broker_halves *self = replay->staging;
     rt_arena_fini(&replay->arena);
     rt_free(replay);
     self->is_serving = !err;
-    self->loaded_ms = companion_now_ms(self);
+    self->loaded_ms = staging_now_ms(self);
     self->replayed = broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
     if (err) broker_topic_fail(self->part.topic, err, why);
     broker_topic_drop(self->part.topic);
@@ -31,7 +31,7 @@ static bool unstamped_judge(const struct broker_halves *self,
                             const struct broker_entry_facts *facts, struct half_record *record) {
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
     half_message_read(facts, &message);
-    enum half_judgement judgement = companion_judge(self, &message, companion_now_ms(self), record);
+    enum half_judgement judgement = staging_judge(self, &message, staging_now_ms(self), record);
     return judgement == HALF_STORE || judgement == HALF_FULL;
 }
 
@@ -50,11 +50,11 @@ static void entry_apply(struct broker_halves *self, const struct managed_entry *
         else if (record.kind == HALF_RECORD_LETTER)
             (void)broker_ordinal_set_add(&self->waiting_letters, entry->ordinal);
     }
-    companion_settle(self, settled);
+    staging_settle(self, settled);
 }
 
 static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
-    struct broker_halves *self = rt_container_of(scan, struct replay, scan)->companion;
+    struct broker_halves *self = rt_container_of(scan, struct replay, scan)->staging;
     entry_apply(self, entry);
     scan->next = broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next);
 }
@@ -62,7 +62,7 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
 // An entry that is skipped may be a verdict or a committed message, so only the operator can permit
 // that (autoSkipNonRecoverableData).
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
-    struct broker_halves *self = rt_container_of(scan, struct replay, scan)->companion;
+    struct broker_halves *self = rt_container_of(scan, struct replay, scan)->staging;
     const struct broker_topic *topic = self->part.topic;
     if (gap.cause != RT_ENOTFOUND && (gap.cause != RT_ECORRUPT || !topic->topics->skips_lost))
         return false;
@@ -75,7 +75,7 @@ static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
 
 static bool is_canceled(struct managed_scan *scan) {
     const struct broker_topic *topic =
-        rt_container_of(scan, struct replay, scan)->companion->part.topic;
+        rt_container_of(scan, struct replay, scan)->staging->part.topic;
     return topic->err || topic->is_evicted || topic->topics->is_closing;
 }
 
@@ -88,13 +88,13 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 
 static void scan_start(struct replay *replay) {
     static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
-    const struct broker_acks *acks = managed_cursor_acks(replay->companion->cursor);
-    managed_scan_start(&replay->scan, replay->companion->part.topic->log,
+    const struct broker_acks *acks = managed_cursor_acks(replay->staging->cursor);
+    managed_scan_start(&replay->scan, replay->staging->part.topic->log,
                        broker_acks_next_open(acks, acks->done + 1), MANAGED_SCAN_END, &scan_calls);
 }
 
-// A NEW COMPANION notes the partitions of its target. So it knows even before its first move that
-// it must not create the target if that is deleted.
+// A NEW STAGING TOPIC notes the partitions of its target. So it knows even before its first move
+// that it must not create the target if that is deleted.
 
 static void on_routing_stored(struct managed_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, flush);
@@ -104,17 +104,17 @@ static void on_routing_stored(struct managed_op *op, rt_err err) {
 
 static void on_target(struct meta_record_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, target);
-    struct broker_halves *self = replay->companion;
+    struct broker_halves *self = replay->staging;
     if (err && err != RT_ENOTFOUND)
         return replay_end(replay, err, "the partitions of its target could not be read");
     uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
     if (!count) return scan_start(replay);
-    companion_routing_set(self, (struct queue_routing){count, self->settings.hashing});
+    staging_routing_set(self, (struct queue_routing){count, self->settings.hashing});
     managed_cursor_flush(self->cursor, &replay->flush, on_routing_stored);
 }
 
 static void target_read(struct replay *replay) {
-    const struct broker_topic *topic = replay->companion->part.topic;
+    const struct broker_topic *topic = replay->staging->part.topic;
     struct broker_name target = topic->name;
     struct rt_buf path = {0};
     (void)broker_half_role_of(&topic->name, &target.local);
@@ -128,7 +128,7 @@ static void target_read(struct replay *replay) {
 
 static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     struct replay *replay = rt_container_of(open, struct replay, open);
-    struct broker_halves *self = replay->companion;
+    struct broker_halves *self = replay->staging;
     if (err) return replay_end(replay, err, "the cursor of its half messages could not be opened");
     uint64_t trimmed = broker_ledger_list_first(managed_ledger_spans(self->part.topic->log));
     self->cursor = open->cursor;
@@ -137,7 +137,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     scan_start(replay);
 }
 
-void companion_load(struct broker_halves *self) {
+void staging_load(struct broker_halves *self) {
     struct broker_topic *topic = self->part.topic;
     struct replay *replay = RT_NEW(struct replay);
     struct managed_cursor_options options;
@@ -145,7 +145,7 @@ void companion_load(struct broker_halves *self) {
     options.creates = true;
     options.start = broker_ledger_list_first(managed_ledger_spans(topic->log));
     options.events = &topic->events;
-    replay->companion = self;
+    replay->staging = self;
     broker_topic_hold(topic);
     managed_cursor_open(topic->log, &replay->open, HALF_CURSOR, &options, on_cursor);
 }

@@ -1,11 +1,11 @@
 // Half messages and verdicts of clients, and verdicts of operators.
 #include <assert.h>
 
-#include "broker/parts/queues/halves/companion.h"
+#include "broker/parts/queues/halves/staging.h"
 
 enum { LOGGED_ID_MAX = 200 };
 
-static struct broker_halves *companion_of_part(struct broker_part *part) {
+static struct broker_halves *staging_of_part(struct broker_part *part) {
     return rt_container_of(part, struct broker_halves, part);
 }
 
@@ -25,7 +25,7 @@ static rt_err verdict_append(struct broker_halves *self, struct rt_bytes id,
                              const struct half_append *wanted) {
     struct rt_buf entry = {0};
     half_record_write(id, &wanted->record, &entry);
-    rt_err err = companion_append(self, wanted, rt_buf_bytes(&entry));
+    rt_err err = staging_append(self, wanted, rt_buf_bytes(&entry));
     rt_buf_fini(&entry);
     return err;
 }
@@ -56,10 +56,10 @@ static void faults_report(struct broker_halves *self, const struct half_message 
                     (const char *)producer.data);
 }
 
-enum broker_publish_decision companion_publish(struct broker_part *part,
-                                               struct broker_publish *publish,
-                                               struct rt_bytes entry) {
-    struct broker_halves *self = companion_of_part(part);
+enum broker_publish_decision staging_publish(struct broker_part *part,
+                                             struct broker_publish *publish,
+                                             struct rt_bytes entry) {
+    struct broker_halves *self = staging_of_part(part);
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
     struct half_append wanted = {.publish = publish};
     (void)entry;
@@ -68,12 +68,12 @@ enum broker_publish_decision companion_publish(struct broker_part *part,
     if (publish->facts->is_marker) {
         wanted.record.kind = HALF_RECORD_REPEAT;
         wanted.keeps_entry = true;
-        (void)companion_append_begin(self, &wanted);
+        (void)staging_append_begin(self, &wanted);
         return BROKER_PUBLISH_CONTINUE;
     }
     half_message_read(publish->facts, &message);
     enum half_judgement judgement =
-        companion_judge(self, &message, companion_now_ms(self), &wanted.record);
+        staging_judge(self, &message, staging_now_ms(self), &wanted.record);
     switch (judgement) {
     case HALF_STORE: break;
     case HALF_DUPLICATE: self->counts.duplicates++; return BROKER_PUBLISH_DUPLICATE;
@@ -85,7 +85,7 @@ enum broker_publish_decision companion_publish(struct broker_part *part,
     }
     faults_report(self, &message, publish->producer->name);
     wanted.fault = message.fault;
-    (void)companion_append_begin(self, &wanted);
+    (void)staging_append_begin(self, &wanted);
     return BROKER_PUBLISH_CONTINUE;
 }
 
@@ -94,9 +94,9 @@ static struct half_append *append_of(struct rt_list *node) {
 }
 
 // An entry whose metadata cannot be edited is stored without a stamp, and a replay judges it again.
-struct rt_slice companion_stamps(struct broker_part *part, struct broker_publish *publish,
-                                 struct rt_slice entry) {
-    const struct half_append *append = append_of(companion_of_part(part)->appends.prev);
+struct rt_slice staging_stamps(struct broker_part *part, struct broker_publish *publish,
+                               struct rt_slice entry) {
+    const struct half_append *append = append_of(staging_of_part(part)->appends.prev);
     struct broker_entry_facts facts;
     struct rt_buf stamped = {0};
     assert(append->publish == publish);
@@ -110,12 +110,12 @@ struct rt_slice companion_stamps(struct broker_part *part, struct broker_publish
 }
 
 // An entry that the log has not taken ends at once, and the others end in the order of the log.
-void companion_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
-    struct rt_list *appends = &companion_of_part(part)->appends;
+void staging_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+    struct rt_list *appends = &staging_of_part(part)->appends;
     struct rt_list *node = publish->is_appended ? appends->next : appends->prev;
     while (node != appends && append_of(node)->publish != publish) node = node->next;
     assert(node != appends);
-    companion_append_end(append_of(node), publish->is_appended, publish->add.ordinal, err);
+    staging_append_end(append_of(node), publish->is_appended, publish->add.ordinal, err);
 }
 
 // OPERATORS. An unknown id is refused, since it is more likely a typing error than an early
@@ -125,26 +125,26 @@ void broker_halves_decide(struct broker_halves *self, struct broker_half_verdict
     const struct half_message message = {.id = verdict->id,
                                          .request = verdict->commits ? HALF_COMMIT : HALF_ROLLBACK};
     struct half_append wanted = {.verdict = verdict};
-    if (!self->is_serving) return companion_verdict_finish(self, verdict, RT_EAGAIN);
+    if (!self->is_serving) return staging_verdict_finish(self, verdict, RT_EAGAIN);
     enum half_judgement judgement =
-        companion_judge(self, &message, companion_now_ms(self), &wanted.record);
+        staging_judge(self, &message, staging_now_ms(self), &wanted.record);
     if (judgement == HALF_WAITS) {
         self->has_waiters = true;
         return rt_list_push_back(&self->verdicts, &verdict->link);
     }
     if (judgement == HALF_LOSES) {
         conflict_report(self, &message, RT_BYTES_LITERAL("admin"));
-        return companion_verdict_finish(self, verdict, RT_EEXIST);
+        return staging_verdict_finish(self, verdict, RT_EEXIST);
     }
     if (wanted.record.kind == HALF_RECORD_REPEAT)
-        return companion_verdict_finish(self, verdict, RT_OK);
+        return staging_verdict_finish(self, verdict, RT_OK);
     if (!half_items_find(&self->table.items, wanted.record.key))
-        return companion_verdict_finish(self, verdict, RT_ENOTFOUND);
+        return staging_verdict_finish(self, verdict, RT_ENOTFOUND);
     rt_err err = verdict_append(self, verdict->id, &wanted);
-    if (err) companion_verdict_finish(self, verdict, err);
+    if (err) staging_verdict_finish(self, verdict, err);
 }
 
-void companion_verdicts_resume(struct broker_halves *self) {
+void staging_verdicts_resume(struct broker_halves *self) {
     struct rt_list waiting;
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &self->verdicts);

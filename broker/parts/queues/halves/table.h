@@ -1,4 +1,4 @@
-// The state of each id on a companion, and the rules that change it. Pure.
+// The state of each id on a staging topic, and the rules that change it. Pure.
 //
 // A request of a client is JUDGED before it is stored, and only a request that wins becomes a
 // record of the log. The record names its meaning, so APPLYING it needs no earlier record. The
@@ -80,7 +80,7 @@ enum half_judgement half_table_judge(const struct half_table *table, enum half_r
 
 // STORING. Records end in the order in which they began.
 
-// Ordinals of records that no later owner of the companion needs.
+// Ordinals of records that no later owner of the staging topic needs.
 struct half_settled {
     uint64_t ordinals[2];
     unsigned count;

@@ -1,6 +1,6 @@
-// What operators see of a companion. The table has only hashes, so a list reads the ids from the
-// log.
-#include "broker/parts/queues/halves/companion.h"
+// What operators see of a staging topic. The table has only hashes, so a list reads the ids from
+// the log.
+#include "broker/parts/queues/halves/staging.h"
 
 // READS_MAX bounds the work for one page, since remembered outcomes lie between the messages.
 enum { READ_COUNT = 200, READ_BYTES = 4 << 20, READS_MAX = 500 };
@@ -45,7 +45,7 @@ struct broker_halves_summary broker_halves_summary(const struct broker_halves *s
         .moving = self->table.counts[HALF_MOVING],
         .outcomes = half_items_line_length(&self->table.items, HALF_LINE_OUTCOMES),
         .letters = self->waiting_letters.count + self->letters.count,
-        .checkers = companion_checkers(self),
+        .checkers = staging_checkers(self),
         .trouble = trouble[0] ? trouble : trouble_of(&self->letters)};
 }
 

@@ -5,9 +5,9 @@
 
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/priorities/ranking.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/queues/shared/queue_values.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/storage/log/absence.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
@@ -280,11 +280,11 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     const struct priorities *self = priorities_of(part->topic);
     if (!self || subscription) return;
-    broker_figure_add(figures, BROKER_FIGURE_WRONG_PRIORITIES, self->index.wrong);
-    broker_figure_add(figures, BROKER_FIGURE_PRIORITY_READS, self->index.read_entries);
+    broker_stat_add(stats, BROKER_STAT_WRONG_PRIORITIES, self->index.wrong);
+    broker_stat_add(stats, BROKER_STAT_PRIORITY_READS, self->index.read_entries);
 }
 
 const struct broker_part_kind broker_part_priorities = {

@@ -137,11 +137,11 @@ static unsigned label_choose(const struct round *round, bool is_oldest) {
 }
 
 static unsigned room_of(const struct round *round) {
-    const struct broker_takers *takers = &round->subscription->takers;
+    const struct broker_ready_consumers *ready_consumers = &round->subscription->ready_consumers;
     uint64_t permits = 0, room = round->ranking->room;
-    for (size_t i = 0; i < takers->count && permits < room; i++) {
-        if (broker_consumer_block(takers->heap[i]) == BROKER_GOES_ON)
-            permits += (uint64_t)takers->heap[i]->permits;
+    for (size_t i = 0; i < ready_consumers->count && permits < room; i++) {
+        if (broker_consumer_block(ready_consumers->heap[i]) == BROKER_GOES_ON)
+            permits += (uint64_t)ready_consumers->heap[i]->permits;
     }
     return (unsigned)(permits < room ? permits : room);
 }

@@ -9,8 +9,8 @@
 #include "broker/topic/events.h"
 
 enum { READ_COUNT = 100, READ_BYTES = 1 << 20, MOVES_MAX = 1000, TICK_MS = 200 };
-// A call takes no further letters after CALL_S, and fails after PATIENCE_S without a receipt.
-enum { CALL_S = 20, PATIENCE_S = 15 };
+// A call takes no further letters after CALL_S, and fails after TIMEOUT_S without a receipt.
+enum { CALL_S = 20, TIMEOUT_S = 15 };
 
 // The letters that go to one topic or partition.
 struct target {
@@ -293,7 +293,7 @@ static void walk_run(struct rt_flush *flush) {
 static void tick_fire(struct rt_timer *timer) {
     struct walk *self = rt_container_of(timer, struct walk, tick);
     struct rt_loop *loop = self->call->topic->loop;
-    if (move_count(self) && rt_loop_now(loop) - self->progress_ns > PATIENCE_S * RT_NS_PER_S) {
+    if (move_count(self) && rt_loop_now(loop) - self->progress_ns > TIMEOUT_S * RT_NS_PER_S) {
         const struct target *target = self->targets;
         while (target->next && !*queue_transfer_trouble(target->transfer)) target = target->next;
         if (!self->err)

@@ -4,8 +4,8 @@
 
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/retries/retrying.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/topic/blocked_reason.h"
 
 enum { SUSPECT_TIMEOUT_MS = 60000 };
@@ -253,18 +253,18 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     struct retrying *self = subscription ? retrying_of(subscription) : NULL;
     (void)part;
     if (!self) return;
-    broker_figure_add(figures, BROKER_FIGURE_RETRY_WAITING, waiting_count(self));
-    if (next_due_ms(self)) broker_figure_add(figures, BROKER_FIGURE_RETRY_DUE, next_due_ms(self));
-    broker_figure_add(figures, BROKER_FIGURE_RETRY_FAILURES, self->failures);
-    broker_figure_add(figures, BROKER_FIGURE_RETRY_TIMEOUTS, self->timeouts);
-    broker_figure_add(figures, BROKER_FIGURE_RETRY_CRASHES, self->crashes);
-    broker_figure_add(figures, BROKER_FIGURE_RETRY_SUSPECTS, self->suspects.unproven.count);
-    broker_figure_add(figures, BROKER_FIGURE_RETRY_BYTES, retry_table_bytes(&self->table));
-    queue_dead_letters_figures(self->letters, figures);
+    broker_stat_add(stats, BROKER_STAT_RETRY_WAITING, waiting_count(self));
+    if (next_due_ms(self)) broker_stat_add(stats, BROKER_STAT_RETRY_DUE, next_due_ms(self));
+    broker_stat_add(stats, BROKER_STAT_RETRY_FAILURES, self->failures);
+    broker_stat_add(stats, BROKER_STAT_RETRY_TIMEOUTS, self->timeouts);
+    broker_stat_add(stats, BROKER_STAT_RETRY_CRASHES, self->crashes);
+    broker_stat_add(stats, BROKER_STAT_RETRY_SUSPECTS, self->suspects.unproven.count);
+    broker_stat_add(stats, BROKER_STAT_RETRY_BYTES, retry_table_bytes(&self->table));
+    queue_dead_letters_stats(self->letters, stats);
 }
 
 bool broker_retries_of(const struct broker_subscription *subscription, uint64_t ordinal,

@@ -92,11 +92,11 @@ static void trial_begin(struct retrying *self, struct broker_consumer *consumer,
 static struct broker_consumer *next_consumer(struct retrying *self, const struct retry_item *item) {
     struct broker_subscription *subscription = self->subscription;
     struct broker_keys *keys = &subscription->keys;
-    if (subscription->type == BROKER_SUB_SHARED) return broker_takers_first(subscription);
+    if (subscription->type == BROKER_SUB_SHARED) return broker_ready_consumers_first(subscription);
     if (subscription->reads == BROKER_READS_WAITING &&
         !broker_keys_is_next(keys, item->slot, item->ordinal))
         return NULL;
-    struct broker_member *member = broker_keys_taker(keys, item->slot, item->ordinal);
+    struct broker_member *member = broker_keys_recipient(keys, item->slot, item->ordinal);
     return member ? rt_container_of(member, struct broker_consumer, member) : NULL;
 }
 

@@ -3,8 +3,8 @@
 #include "broker/names/staging_topics.h"
 #include "proto/decimal.h"
 
-// "OWN TARGET": the ids of the companion and of its target. A restore or a copy of the metadata
-// gives both other ids, so the target's counts only together with the companion's.
+// "OWN TARGET": the ids of the staging topic and of its target. A restore or a copy of the metadata
+// gives both other ids, so the target's counts only together with the staging topic's.
 #define PROPERTY "geminga.delayTarget"
 
 enum { CLOCKS_MS = 2000 };  // between the configuration store and the local one
@@ -91,7 +91,7 @@ static void on_own_id(void *owner, rt_err err, const char *id) {
     binding_look(self);
 }
 
-// A deletion of the empty target may have listed the companions before this one existed.
+// A deletion of the empty target may have listed the staging topics before this one existed.
 static void on_deletion(void *owner, rt_err err, const char *id) {
     struct binding *self = owner;
     (void)id;

@@ -1,5 +1,5 @@
-// Binds a companion to the topic that has the name of its target now, and finds out when that topic
-// is gone. Private to this folder.
+// Binds a staging topic to the topic that has the name of its target now, and finds out when that
+// topic is gone. Private to this folder.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SCHEDULED_BINDING_H
@@ -27,7 +27,7 @@ struct binding {
     struct rt_buf value;     // of the property, while it is written
     struct rt_buf found_id;  // of a target that is not the bound one; empty: there is none
     struct managed_op op;
-    bool has_seen_no_deletion;  // any later deletion of an empty target finds the companion
+    bool has_seen_no_deletion;  // any later deletion of an empty target finds the staging topic
     bool is_writing, is_closed;
 };
 

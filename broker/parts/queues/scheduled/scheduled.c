@@ -1,5 +1,5 @@
-// The row of scheduled messages. A sweeper puts the entries of the companion's subscription into
-// the index of delays, and a transfer takes them out when they are due.
+// The row of scheduled messages. A sweeper puts the entries of the staging topic's subscription
+// into the index of delays, and a transfer takes them out when they are due.
 #include "broker/parts/queues/scheduled/scheduled.h"
 
 #include <inttypes.h>
@@ -7,9 +7,9 @@
 #include "broker/names/staging_topics.h"
 #include "broker/parts/delayed/delaying.h"
 #include "broker/parts/queues/scheduled/binding.h"
-#include "broker/parts/queues/shared/companions.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/mover_transfer.h"
+#include "broker/parts/queues/shared/staging_topics.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/queues/shared/sweeper.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/absence.h"
@@ -28,7 +28,7 @@ struct scheduled {
     struct broker_part part;
     struct binding binding;
     struct broker_delaying *delaying;  // NULL: the topic is being loaded
-    struct broker_delay_taker taker;
+    struct broker_delay_recipient recipient;
     struct broker_wait subscribing;
     // Both exist while this cluster moves the messages.
     struct queue_sweeper *sweeper;
@@ -100,12 +100,12 @@ static void scan_begin(struct scheduled *self) {
     run_later(self);
 }
 
-static void taker_due(struct broker_delay_taker *taker) {
-    run_later(rt_container_of(taker, struct scheduled, taker));
+static void recipient_due(struct broker_delay_recipient *recipient) {
+    run_later(rt_container_of(recipient, struct scheduled, recipient));
 }
 
-static void taker_lost(struct broker_delay_taker *taker) {
-    struct scheduled *self = rt_container_of(taker, struct scheduled, taker);
+static void recipient_lost(struct broker_delay_recipient *recipient) {
+    struct scheduled *self = rt_container_of(recipient, struct scheduled, recipient);
     if (self->sweeper) scan_begin(self);
 }
 
@@ -167,14 +167,14 @@ static void moving_end(struct scheduled *self) {
     self->unread = 0;
 }
 
-// DELETING THE COMPANION
+// DELETING THE STAGING TOPIC
 
 struct deletion {
     struct broker_ending ending;
     struct broker_topics *topics;
 };
 
-// After a failure the companion is loaded again, and comes to the same result.
+// After a failure the staging topic is loaded again, and comes to the same result.
 static void on_deleted(struct broker_ending *ending, rt_err err) {
     struct deletion *deletion = rt_container_of(ending, struct deletion, ending);
     (void)err;
@@ -182,7 +182,7 @@ static void on_deleted(struct broker_ending *ending, rt_err err) {
     rt_free(deletion);
 }
 
-static void companion_delete(struct scheduled *self, const char *why) {
+static void staging_delete(struct scheduled *self, const char *why) {
     struct broker_topic *topic = self->part.topic;
     struct deletion *deletion = RT_NEW(struct deletion);
     *deletion = (struct deletion){.ending.done = on_deleted, .topics = topic->topics};
@@ -232,9 +232,9 @@ static void flush_run(struct rt_flush *flush) {
     struct scheduled *self = rt_container_of(flush, struct scheduled, flush);
     struct broker_subscription *subscription = subscription_of(self);
     if (self->part.topic->state != BROKER_TOPIC_READY || self->delaying->is_loading) return;
-    if (self->is_abandoned) return companion_delete(self, "their subscription is");
+    if (self->is_abandoned) return staging_delete(self, "their subscription is");
     if (is_missing_for_good(self) || self->binding.state == BINDING_GONE)
-        return companion_delete(self, "their topic is");
+        return staging_delete(self, "their topic is");
     if (!subscription) return subscription_create(self);
     if (self->binding.state != BINDING_BOUND) return;
     if (!self->transfer) moving_begin(self, subscription);
@@ -279,20 +279,20 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     broker_part_add(topic, &self->part, &broker_part_scheduled);
     self->binding.changed = binding_changed;
     binding_init(&self->binding, topic);
-    self->taker = (struct broker_delay_taker){taker_due, taker_lost};
+    self->recipient = (struct broker_delay_recipient){recipient_due, recipient_lost};
     self->sweeping = (struct queue_sweeper_owner){
         .kind = &broker_part_scheduled, .removes = sweep_removes, .skips = sweep_skips};
     self->moving = (struct queue_transfer_owner){move_prepare, move_ended, move_next};
     rt_flush_init(&self->flush, flush_run, "broker.scheduled");
     rt_timer_init(&self->look, topic->loop, look_fire, "broker.scheduled_look");
     rt_timer_init(&self->poll, topic->loop, poll_fire, "broker.scheduled_poll");
-    queue_companion_enlist(topic);
+    queue_staging_enlist(topic);
 }
 
 static void on_settings_change(struct broker_topic *topic) {
     struct scheduled *self = scheduled_of(topic);
     if (!self) return;
-    if (!self->delaying) self->delaying = broker_delaying_take_over(topic, &self->taker);
+    if (!self->delaying) self->delaying = broker_delaying_take_over(topic, &self->recipient);
     binding_look(&self->binding);
     run_later(self);
 }
@@ -305,7 +305,7 @@ static void on_dispatch_wake(struct broker_part *part) {
         run_later(self);
 }
 
-// Returns NULL unless it is the subscription of a companion.
+// Returns NULL unless it is the subscription of a staging topic.
 static struct scheduled *scheduled_behind(const struct broker_subscription *subscription) {
     struct scheduled *self = scheduled_of(subscription->topic);
     return self && subscription_of(self) == subscription ? self : NULL;
@@ -355,7 +355,7 @@ static bool reject_producer(const struct broker_topic *topic,
     return true;
 }
 
-// The subscription keeps each message, also at a broker that does not know companions.
+// The subscription keeps each message, also at a broker that does not know staging topics.
 static bool is_producer_ready(struct broker_part *part, const struct broker_producer *producer) {
     const struct scheduled *self = scheduled_of_part(part);
     return producer->is_replicator ||
@@ -379,13 +379,13 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     const struct scheduled *self = scheduled_of_part(part);
     if (subscription) return;
     const uint64_t waiting = broker_scheduled_count(part->topic);
-    broker_figure_add(figures, BROKER_FIGURE_SCHEDULED_WAITING, waiting);
-    broker_figure_add(figures, BROKER_FIGURE_SCHEDULED_STUCK, *trouble_of(self) ? waiting : 0);
-    broker_figure_add(figures, BROKER_FIGURE_SCHEDULED_DELIVERED, self->moved);
+    broker_stat_add(stats, BROKER_STAT_SCHEDULED_WAITING, waiting);
+    broker_stat_add(stats, BROKER_STAT_SCHEDULED_STUCK, *trouble_of(self) ? waiting : 0);
+    broker_stat_add(stats, BROKER_STAT_SCHEDULED_DELIVERED, self->moved);
 }
 
 const struct broker_part_kind broker_part_scheduled = {

@@ -1,4 +1,4 @@
-// Scheduled messages wait on a companion, and are stored in their target when they are due.
+// Scheduled messages wait on a staging topic, and are stored in their target when they are due.
 // README.md explains the feature.
 //
 // Loop: the topic's.
@@ -7,7 +7,7 @@
 
 #include "broker/topic/topic.h"
 
-// Returns the entries that wait on a companion; 0 for any other topic.
+// Returns the entries that wait on a staging topic; 0 for any other topic.
 uint64_t broker_scheduled_count(const struct broker_topic *topic);
 
 #endif

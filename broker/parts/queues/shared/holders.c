@@ -140,9 +140,9 @@ static bool get_blocked_reason(const struct broker_part *part,
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     (void)part;
-    if (subscription) queue_parking_figures(subscription, figures);
+    if (subscription) queue_parking_stats(subscription, stats);
 }
 
 static void destroy(struct broker_part *part) {

@@ -28,7 +28,7 @@ enum {
     MEMORY_WAIT_MS = 20,
     ORIGIN_WAIT_MS = 20,
     IDLE_S = 60,
-    PATIENCE_S = 10  // without an answer of the target, then it counts as trouble
+    TIMEOUT_S = 10  // without an answer of the target, then it counts as trouble
 };
 
 enum flight_state { FLIGHT_UNSENT, FLIGHT_SENT, FLIGHT_OVER };
@@ -327,7 +327,7 @@ static bool target_clear(struct queue_mover *self, const struct flight *flight) 
     } else if (queue_origins_note(topic, target)) {
         self->cleared_generation = generation;
         return true;
-    } else if (rt_loop_now(self->loop) - self->progress_ns > PATIENCE_S * RT_NS_PER_S) {
+    } else if (rt_loop_now(self->loop) - self->progress_ns > TIMEOUT_S * RT_NS_PER_S) {
         unsendable_report(self, flight, "its origin is not stored in the metadata yet");
     } else {
         rt_timer_after(&self->read_again, ORIGIN_WAIT_MS * RT_NS_PER_MS);
@@ -526,7 +526,7 @@ const char *queue_mover_trouble(const struct queue_mover *mover) {
     if (!has_moves(mover)) return "";
     if (link->failures >= MOVER_REPORTED_AFTER) return link->trouble;
     if (mover->read_err) return "the next entry cannot be read from storage";
-    if (rt_loop_now(mover->loop) - mover->progress_ns < PATIENCE_S * RT_NS_PER_S) return "";
+    if (rt_loop_now(mover->loop) - mover->progress_ns < TIMEOUT_S * RT_NS_PER_S) return "";
     const char *of_client = link->user.remote ? replication_remote_trouble(&link->user) : "";
     return *of_client ? of_client : "the target does not answer";
 }

@@ -1,14 +1,14 @@
-#include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/parts/parts.h"
+#include "broker/parts/queues/shared/mover_dead_letters.h"
 
 #include <inttypes.h>
 
 #include "broker/auth/auth.h"
 #include "broker/auth/origins.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/mover_targets.h"
 #include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/storage/log/shadow_record.h"
@@ -273,17 +273,16 @@ uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters) {
     return broker_ordinal_set_next(&letters->all, done + 1);
 }
 
-void queue_dead_letters_figures(const struct queue_dead_letters *letters,
-                                struct broker_figures *figures) {
+void queue_dead_letters_stats(const struct queue_dead_letters *letters,
+                              struct broker_feature_stats *stats) {
     // The first instance counts for all.
     const struct outbox *self =
         letters && letters->outbox->instances.next == &letters->link ? letters->outbox : NULL;
     uint64_t failures =
         self ? self->failures + queue_mover_failures(queue_transfer_mover(self->transfer)) : 0;
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERED, self ? self->stored : 0);
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERS_WAITING,
-                      queue_dead_letters_count(letters));
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTER_FAILURES, failures);
+    broker_stat_add(stats, BROKER_STAT_DEAD_LETTERED, self ? self->stored : 0);
+    broker_stat_add(stats, BROKER_STAT_DEAD_LETTERS_WAITING, queue_dead_letters_count(letters));
+    broker_stat_add(stats, BROKER_STAT_DEAD_LETTER_FAILURES, failures);
 }
 
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,

@@ -55,8 +55,8 @@ bool queue_dead_letters_await(const struct broker_subscription *subscription, ui
 uint64_t queue_dead_letters_count(const struct queue_dead_letters *letters);  // NULL: 0
 uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters);  // 0: there is none
 // For `add_stats`. NULL adds zeros.
-void queue_dead_letters_figures(const struct queue_dead_letters *letters,
-                                struct broker_figures *figures);
+void queue_dead_letters_stats(const struct queue_dead_letters *letters,
+                              struct broker_feature_stats *stats);
 // For `get_blocked_reason`: returns true and fills `why` if entries wait because the mover is
 // stuck.
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,

@@ -7,7 +7,7 @@
 enum {
     TURN_ENTRIES = 100000,  // acknowledged entries that leave `waiting` in one turn
     STORE_AGAIN_MS = 1000,
-    PATIENCE_S = 10  // without an answer of the cursor, then it counts as trouble
+    TIMEOUT_S = 10  // without an answer of the cursor, then it counts as trouble
 };
 
 // A plan that is under way. An entry that needs no move has the ordinal 0.
@@ -285,7 +285,7 @@ const struct queue_mover *queue_transfer_mover(const struct queue_transfer *tran
 
 const char *queue_transfer_trouble(const struct queue_transfer *transfer) {
     uint64_t now_ns = rt_loop_now(transfer->topic->loop);
-    if (transfer->unstored_ns && now_ns > transfer->unstored_ns + PATIENCE_S * RT_NS_PER_S)
+    if (transfer->unstored_ns && now_ns > transfer->unstored_ns + TIMEOUT_S * RT_NS_PER_S)
         return "the cursor of the subscription cannot be stored";
     return queue_mover_trouble(transfer->mover);
 }

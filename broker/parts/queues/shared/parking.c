@@ -5,8 +5,8 @@
 #include <inttypes.h>
 
 #include "broker/parts/parts.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/queue_topic.h"
@@ -198,14 +198,14 @@ void queue_parking_close(struct broker_subscription *subscription) {
 
 // QUERIES
 
-void queue_parking_figures(const struct broker_subscription *subscription,
-                           struct broker_figures *figures) {
+void queue_parking_stats(const struct broker_subscription *subscription,
+                         struct broker_feature_stats *stats) {
     const struct parking *self = parking_of(subscription);
     if (!self) return;
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERED, self->stored);
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERS_WAITING, self->count);
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTER_FAILURES,
-                      self->failures + (self->mover ? queue_mover_failures(self->mover) : 0));
+    broker_stat_add(stats, BROKER_STAT_DEAD_LETTERED, self->stored);
+    broker_stat_add(stats, BROKER_STAT_DEAD_LETTERS_WAITING, self->count);
+    broker_stat_add(stats, BROKER_STAT_DEAD_LETTER_FAILURES,
+                    self->failures + (self->mover ? queue_mover_failures(self->mover) : 0));
 }
 
 bool queue_parking_explain(const struct broker_subscription *subscription,

@@ -38,8 +38,8 @@ void queue_parking_stop(struct broker_subscription *subscription);
 
 // The hooks `before_subscription_close`, `add_stats` and `get_blocked_reason` of the row `holders`.
 void queue_parking_close(struct broker_subscription *subscription);
-void queue_parking_figures(const struct broker_subscription *subscription,
-                           struct broker_figures *figures);
+void queue_parking_stats(const struct broker_subscription *subscription,
+                         struct broker_feature_stats *stats);
 bool queue_parking_explain(const struct broker_subscription *subscription,
                            struct broker_blocked_reason *why);
 

@@ -50,7 +50,7 @@ static struct rt_bytes stored_value(const struct broker_topic *topic,
 }
 
 // Filters, retries and priorities of the namespace must not touch the checks of half messages.
-static bool applies_to_companions(const struct broker_queue_setting *setting) {
+static bool applies_to_staging_topics(const struct broker_queue_setting *setting) {
     struct rt_bytes property = rt_bytes_of(setting->property);
     return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.half.")) || is_of_trace(setting);
 }
@@ -60,7 +60,7 @@ struct rt_bytes broker_queue_text(const struct broker_topic *topic,
                                   enum broker_queue_key key) {
     const struct broker_queue_setting *setting = &broker_queue_settings[key];
     if (broker_name_holds_delays(&topic->name)) return RT_BYTES(NULL, 0);
-    if (broker_name_is_companion(&topic->name) && !applies_to_companions(setting))
+    if (broker_name_is_staging(&topic->name) && !applies_to_staging_topics(setting))
         return key == BROKER_QUEUE_MODE ? RT_BYTES_LITERAL("true") : RT_BYTES(NULL, 0);
     struct rt_bytes value = stored_value(topic, subscription, setting);
     if (!value.size && key == BROKER_QUEUE_MODE && broker_topic_is_queue(topic))

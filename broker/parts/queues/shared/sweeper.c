@@ -73,25 +73,26 @@ static enum broker_dispatch_decision earlier_rows_see(struct queue_sweeper *self
                                                       const struct managed_entry *entry,
                                                       const struct broker_entry_facts *facts) {
     const struct broker_part_kind *const *kind = self->topic->topics->parts;
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_SEND;
-    for (; *kind != self->owner->kind && !sight; kind++) {
-        if ((*kind)->filter_entry) sight = (*kind)->filter_entry(self->subscription, entry, facts);
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
+    for (; *kind != self->owner->kind && !decision; kind++) {
+        if ((*kind)->filter_entry)
+            decision = (*kind)->filter_entry(self->subscription, entry, facts);
     }
-    return sight;
+    return decision;
 }
 
 // Returns false if an earlier row cannot tell yet. Dispatch reports entries that cannot be decoded.
 static bool entry_judge(struct queue_sweeper *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
-    enum broker_dispatch_decision sight = BROKER_DISPATCH_DEFER;
+    enum broker_dispatch_decision decision = BROKER_DISPATCH_DEFER;
     if (!broker_ordinal_set_has(&self->due, entry->ordinal) || !due_check(self, entry->ordinal))
         return true;
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
-        sight = facts.is_marker ? BROKER_DISPATCH_SKIP : earlier_rows_see(self, entry, &facts);
-    if (sight == BROKER_DISPATCH_WAIT) return false;
+        decision = facts.is_marker ? BROKER_DISPATCH_SKIP : earlier_rows_see(self, entry, &facts);
+    if (decision == BROKER_DISPATCH_WAIT) return false;
     (void)broker_ordinal_set_remove(&self->due, entry->ordinal);
-    if (sight == BROKER_DISPATCH_SKIP ||
-        (sight == BROKER_DISPATCH_SEND && self->owner->removes(self->owner, entry, &facts))) {
+    if (decision == BROKER_DISPATCH_SKIP ||
+        (decision == BROKER_DISPATCH_SEND && self->owner->removes(self->owner, entry, &facts))) {
         const uint64_t done = broker_subscription_acks(self->subscription)->done;
         (void)broker_subscription_ack(self->subscription, entry->ordinal, NULL, 0);
         replication_note_swept(self->subscription, done);
@@ -206,7 +207,7 @@ static void passed_update(struct queue_sweeper *self) {
 // Whether dispatch is reading, or is about to go on with the entries that it has read.
 static bool is_dispatch_busy(struct broker_subscription *subscription) {
     return subscription->is_reading ||
-           (subscription->has_entries && broker_takers_first(subscription) &&
+           (subscription->has_entries && broker_ready_consumers_first(subscription) &&
             !broker_subscription_throttled(subscription));
 }
 
@@ -292,7 +293,7 @@ void queue_sweeper_close(struct queue_sweeper *sweeper) {
 
 // While a consumer has permits, dispatch judges the new entries.
 void queue_sweeper_wake(struct queue_sweeper *sweeper) {
-    if (broker_takers_first(sweeper->subscription) || !may_advance(sweeper))
+    if (broker_ready_consumers_first(sweeper->subscription) || !may_advance(sweeper))
         tick_later(sweeper);
     else
         rt_flush_later(sweeper->topic->loop, &sweeper->flush);

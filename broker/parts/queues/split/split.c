@@ -1,8 +1,8 @@
 // The row `split`: replaces published batches by their pieces.
 #include "broker/parts/parts.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/queues/shared/splitting.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/queues/split/splitter.h"
 #include "broker/storage/log/cursor_numbers.h"
@@ -249,10 +249,9 @@ static void destroy(struct broker_part *part) {
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     const struct splitting *self = rt_container_of(part, const struct splitting, trusted.part);
-    if (!subscription && self->is_on)
-        broker_figure_add(figures, BROKER_FIGURE_OPAQUE, self->opaque);
+    if (!subscription && self->is_on) broker_stat_add(stats, BROKER_STAT_OPAQUE, self->opaque);
 }
 
 const struct broker_part_kind broker_part_split = {

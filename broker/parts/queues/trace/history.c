@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "broker/parts/parts.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/queues/trace/message_keys.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/events.h"
@@ -402,10 +402,10 @@ static void destroy(struct broker_part *part) {
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *statistics) {
     const struct trace_history *self = history_of(part);
     if (!subscription && self->log)
-        broker_figure_add(figures, BROKER_FIGURE_TRACE_DROPPED, self->dropped_count);
+        broker_stat_add(statistics, BROKER_STAT_TRACE_DROPPED, self->dropped_count);
 }
 
 const struct broker_part_kind broker_part_history = {

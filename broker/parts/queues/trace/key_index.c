@@ -1,8 +1,8 @@
 #include "broker/parts/queues/trace/key_index.h"
 
 #include "broker/parts/parts.h"
-#include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/parts/queues/trace/history.h"
 #include "broker/parts/queues/trace/message_keys.h"
 #include "broker/topic/topic.h"
@@ -290,14 +290,14 @@ static void destroy(struct broker_part *part) {
 
 static void add_stats(const struct broker_part *part,
                       const struct broker_subscription *subscription,
-                      struct broker_figures *figures) {
+                      struct broker_feature_stats *stats) {
     const struct trace_key_index *self = index_of(part);
     if (subscription || !self->log) return;
     uint64_t first = broker_ledger_list_first(spans_of(self));
     uint64_t indexed = self->next > first ? self->next - 1 : first;
-    broker_figure_add(figures, BROKER_FIGURE_INDEX_BACKLOG,
-                      broker_ledger_list_last(spans_of(self)) - indexed);
-    broker_figure_add(figures, BROKER_FIGURE_INDEX_RUNS, self->log->count);
+    broker_stat_add(stats, BROKER_STAT_INDEX_BACKLOG,
+                    broker_ledger_list_last(spans_of(self)) - indexed);
+    broker_stat_add(stats, BROKER_STAT_INDEX_RUNS, self->log->count);
 }
 
 const struct broker_part_kind broker_part_key_index = {

@@ -143,7 +143,8 @@ static void entry_take(struct origins *self, const struct managed_entry *entry) 
     if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
         run = origins_of_entry(self, &facts);
         if (entry->ordinal == self->counted) self->messages = facts.messages;
-        if (facts.has_txn && broker_txn_sight(self->topic, entry, &facts) == BROKER_DISPATCH_SKIP)
+        if (facts.has_txn &&
+            broker_txn_decision(self->topic, entry, &facts) == BROKER_DISPATCH_SKIP)
             run = (struct origin_run){.kind = ORIGIN_VOID};
     }
     origins_add(self, run, entry->ordinal, entry->position);

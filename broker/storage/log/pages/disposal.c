@@ -55,7 +55,7 @@ static void drain_end(struct managed_pages *self) {
     void (*drained)(struct managed_ledger *) = self->drained;
     if (!drained) return;
     self->drained = NULL;
-    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->timeout);
     drained(self->owner);
 }
 
@@ -102,8 +102,8 @@ void managed_disposal_run(struct managed_ledger *ledger) {
     rt_buf_fini(&path);
 }
 
-static void patience_fire(struct rt_timer *timer) {
-    drain_end(rt_container_of(timer, struct managed_pages, patience));
+static void timeout_fire(struct rt_timer *timer) {
+    drain_end(rt_container_of(timer, struct managed_pages, timeout));
 }
 
 void managed_disposal_drain(struct managed_ledger *ledger,
@@ -111,8 +111,8 @@ void managed_disposal_drain(struct managed_ledger *ledger,
     struct managed_pages *self = ledger->pages;
     if (!self || !self->dropped.size) return drained(ledger);
     self->drained = drained;
-    rt_timer_init(&self->patience, ledger->context->loop, patience_fire, "managed.disposal");
-    rt_timer_after(&self->patience, DRAIN_MAX_S * RT_NS_PER_S);
+    rt_timer_init(&self->timeout, ledger->context->loop, timeout_fire, "managed.disposal");
+    rt_timer_after(&self->timeout, DRAIN_MAX_S * RT_NS_PER_S);
 }
 
 // The namespace may be deleted next, and with it the credentials that the collector would need.

@@ -31,7 +31,7 @@ struct managed_pages {
     struct meta_record_op read;
     struct rt_arena read_arena;
     bool is_reading, is_ending;
-    struct rt_timer patience;
+    struct rt_timer timeout;
     void (*drained)(struct managed_ledger *ledger);  // NULL: nothing waits
 };
 

@@ -183,7 +183,7 @@ static void on_consumer(struct client_consumer_owner *owner, client_result resul
 static void consumer_open(void *argument) {
     struct consumer *consumer = argument;
     bool checks = consumer == &clients.checker;
-    const char *topic = checks ? COMPANION : TARGET;
+    const char *topic = checks ? STAGING : TARGET;
     const struct client_consumer_options options = {.topics = &topic,
                                                     .topic_count = 1,
                                                     .subscription = checks ? "check" : NULL,
@@ -212,7 +212,7 @@ static void on_producer(struct client_producer_owner *owner, client_result resul
 }
 
 static void producer_open(struct producer *producer, bool batches) {
-    const struct client_producer_options options = {.topic = COMPANION,
+    const struct client_producer_options options = {.topic = STAGING,
                                                     .no_batching = !batches,
                                                     .batch_delay_us = 30000,
                                                     .pending_max = 10000,

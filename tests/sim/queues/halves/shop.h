@@ -8,10 +8,10 @@
 #include "tests/sim/service/cluster.h"
 
 #define TARGET "persistent://public/default/t"
-#define COMPANION "persistent://public/default/__half.g.t"
+#define STAGING "persistent://public/default/__half.g.t"
 #define SPACE_PATH "/admin/v2/namespaces/public/default"
 #define TARGET_PATH "/admin/v2/persistent/public/default/t"
-#define COMPANION_PATH "/admin/v2/persistent/public/default/__half.g.t"
+#define STAGING_PATH "/admin/v2/persistent/public/default/__half.g.t"
 
 #define SHOP_ASSERT(condition, ...)                                                        \
     cr_assert(condition, "seed %u: %s " __VA_ARGS__, (unsigned)cluster.world.options.seed, \

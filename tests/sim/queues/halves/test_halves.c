@@ -9,7 +9,7 @@
 
 #define QUICK_CHECKS "{\"queue.half.checkAfter\":\"500ms\",\"queue.half.checkInterval\":\"1s\""
 
-#define LETTERS COMPANION BROKER_HALF_LETTERS_SUFFIX
+#define LETTERS STAGING BROKER_HALF_LETTERS_SUFFIX
 
 enum { ORDERS = 120 };
 
@@ -23,13 +23,13 @@ static void world_open(uint64_t seed, bool deduplicates, const char *settings) {
     memset(&shop, 0, sizeof(shop));
     cluster_open(seed, flags);
     SHOP_ASSERT(shop_admin("PUT", SPACE_PATH "/properties", settings) == 204, "");
-    // It keeps the target's messages for the reader, while the companion is trimmed.
+    // It keeps the target's messages for the reader, while the staging topic is trimmed.
     SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/subscription/keeps", NULL) == 204, "");
 }
 
-// Returns `trouble` NULL while the companion is not loaded.
+// Returns `trouble` NULL while the staging topic is not loaded.
 static struct broker_halves_summary summary(void) {
-    const struct broker_topic *topic = shop_topic(COMPANION);
+    const struct broker_topic *topic = shop_topic(STAGING);
     const struct broker_halves *halves = topic ? broker_halves_of(topic) : NULL;
     return halves ? broker_halves_summary(halves) : (struct broker_halves_summary){0};
 }
@@ -49,7 +49,7 @@ static void bookies_restart(unsigned first, unsigned end) {
 static void fault_inject(void) {
     unsigned broker = draw(CLUSTER_BROKERS), bookie = draw(CLUSTER_BOOKIES);
     switch (draw(8)) {
-    case 0: return (void)shop_admin("PUT", COMPANION_PATH "/unload", NULL);
+    case 0: return (void)shop_admin("PUT", STAGING_PATH "/unload", NULL);
     case 1: return (void)shop_admin("PUT", TARGET_PATH "/unload", NULL);
     case 2: return (void)shop_admin("PUT", SPACE_PATH "/unload", NULL);
     case 3: return bookies_restart(bookie, bookie + 1);
@@ -78,10 +78,10 @@ static void operator_decide(unsigned number) {
     char path[128];
     bool commits = draw(2);
     shop.orders[number].row = commits ? ROW_ORDER : ROW_CANCELLED;
-    snprintf(path, sizeof(path), COMPANION_PATH "/halves/%u/%s", number,
+    snprintf(path, sizeof(path), STAGING_PATH "/halves/%u/%s", number,
              commits ? "commit" : "rollback");
     SHOP_ASSERT(shop_admin("POST", path, NULL) == 200, "");
-    snprintf(path, sizeof(path), COMPANION_PATH "/halves/%u/%s", number,
+    snprintf(path, sizeof(path), STAGING_PATH "/halves/%u/%s", number,
              commits ? "rollback" : "commit");
     SHOP_ASSERT(shop_admin("POST", path, NULL) == 409, "");
 }
@@ -160,10 +160,10 @@ Test(sim_halves, a_committed_message_is_moved_although_no_client_connects) {
     shop_order(PLAN_COMMIT, false);
     AWAIT(summary().moving == 1 && summary().trouble[0]);
     shop_close();
-    cluster_kill(cluster_owner(COMPANION));
+    cluster_kill(cluster_owner(STAGING));
     cluster_pass_ms(7000);
     AWAIT(summary().moving == 1);
-    cr_assert_eq(shop_admin("PUT", COMPANION_PATH "/unload", NULL), 204);
+    cr_assert_eq(shop_admin("PUT", STAGING_PATH "/unload", NULL), 204);
     cr_assert_eq(shop_admin("DELETE", TARGET_PATH "/maxMessageSize", NULL), 204);
     AWAIT(has_only_parked(0) && shop_topic(TARGET));
     cr_assert_eq(broker_subscription_backlog(
@@ -215,7 +215,7 @@ Test(sim_halves, a_repeated_move_is_deduplicated_after_the_routing_has_changed) 
         orders_commit(20);
         SHOP_ASSERT(shop_admin("POST", TARGET_PATH "/partitions", "3") == 204, "");
         if (seed % 2) (void)shop_admin("PUT", SPACE_PATH "/property/queue.half.hash/murmur3", NULL);
-        cluster_kill(cluster_owner(COMPANION));
+        cluster_kill(cluster_owner(STAGING));
         cluster_pass_ms(7000);
         orders_commit(30);
         SHOP_ASSERT(partition_backlog(0) + partition_backlog(1) + partition_backlog(2) == 50, "");
@@ -233,7 +233,7 @@ Test(sim_halves, a_commit_waits_for_a_deleted_target_that_had_partitions) {
     shop_order(PLAN_NEVER_KNOWN, false);
     AWAIT(shop.orders[0].is_prepared);
     SHOP_ASSERT(shop_admin("DELETE", TARGET_PATH "/partitions", NULL) == 204, "");
-    SHOP_ASSERT(shop_admin("PUT", COMPANION_PATH "/unload", NULL) == 204, "");
+    SHOP_ASSERT(shop_admin("PUT", STAGING_PATH "/unload", NULL) == 204, "");
     shop_order(PLAN_COMMIT, false);
     AWAIT(shop.orders[1].is_decided);
     cluster_pass_ms(3000);
@@ -269,12 +269,12 @@ Test(sim_halves, a_parked_message_has_one_dead_letter_after_a_kill) {
         shop_order(PLAN_NEVER_KNOWN, false);
         AWAIT((refuses_parking ? refused_parkings : summary().parked) && summary().trouble &&
               !summary().letters && shop_topic(LETTERS));
-        unsigned owner = cluster_owner(COMPANION);
+        unsigned owner = cluster_owner(STAGING);
         cluster_kill(owner);
         refuses_parking = false;
         cluster_start(owner);
         AWAIT(has_only_parked(1));
-        cr_assert_eq(shop_admin("GET", COMPANION_PATH BROKER_HALF_LETTERS_SUFFIX "/stats", NULL),
+        cr_assert_eq(shop_admin("GET", STAGING_PATH BROKER_HALF_LETTERS_SUFFIX "/stats", NULL),
                      200);
         cr_assert_eq(broker_ledger_list_last(managed_ledger_spans(shop_topic(LETTERS)->log)), 1,
                      "round %u", round);
@@ -285,7 +285,7 @@ Test(sim_halves, a_parked_message_has_one_dead_letter_after_a_kill) {
 
 // UNREADABLE ENTRIES
 
-static rt_err read_failure;  // what storage answers to each read of the companion
+static rt_err read_failure;  // what storage answers to each read of the staging topic
 static unsigned failed_reads;
 
 __typeof__(managed_absence_judge) __real_managed_absence_judge, __wrap_managed_absence_judge;
@@ -299,7 +299,7 @@ rt_err __wrap_managed_absence_judge(struct managed_read *read, rt_err err) {
 static void reload_with_failure(rt_err err) {
     read_failure = err;
     failed_reads = 0;
-    cr_assert_eq(shop_admin("PUT", COMPANION_PATH "/unload", NULL), 204);
+    cr_assert_eq(shop_admin("PUT", STAGING_PATH "/unload", NULL), 204);
     AWAIT(failed_reads);
     cluster_pass_ms(5000);
 }
@@ -316,7 +316,7 @@ Test(sim_halves, a_companion_does_not_load_while_a_half_message_is_unreadable) {
     one_order_prepare();
     for (size_t i = 0; i < sizeof(failures) / sizeof(*failures); i++) {
         reload_with_failure(failures[i]);
-        cr_assert_null(shop_topic(COMPANION), "%s", rt_err_name(failures[i]));
+        cr_assert_null(shop_topic(STAGING), "%s", rt_err_name(failures[i]));
         read_failure = RT_OK;
         AWAIT(summary().open == 1);
     }
@@ -330,7 +330,7 @@ Test(sim_halves, an_operator_can_give_up_damaged_half_messages_but_not_unreachab
     cr_assert_eq(shop_admin("PUT", TARGET_PATH, NULL), 204);
     one_order_prepare();
     reload_with_failure(RT_EUNREACHABLE);
-    cr_assert_null(shop_topic(COMPANION));
+    cr_assert_null(shop_topic(STAGING));
     read_failure = RT_ECORRUPT;
     AWAIT(has_only_parked(0));
     shop_close();

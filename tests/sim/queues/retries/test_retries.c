@@ -5,7 +5,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/queues/retries/retrying.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/retries/workers.h"
 
@@ -47,7 +47,7 @@ Test(retries, follow_their_schedule_and_end_as_a_dead_letter) {
         uint64_t failed_ms = expect_and_nack(one, 0, count);
         cluster_pass_ms(500);
         cr_assert_str_eq(workers_blocked_by(), "retryWaiting");
-        cr_assert_eq(workers_figure(BROKER_FIGURE_RETRY_WAITING), 1);
+        cr_assert_eq(workers_stat(BROKER_STAT_RETRY_WAITING), 1);
         UNTIL(one->received > one->taken);
         uint64_t waited_ms = one->inbox[one->taken].at_ms - failed_ms;
         cr_assert(waited_ms >= delays_ms[count] && waited_ms < delays_ms[count] + 100);
@@ -56,7 +56,7 @@ Test(retries, follow_their_schedule_and_end_as_a_dead_letter) {
     UNTIL(!backlog());
     workers_read_letters(other);
     cr_assert(other->received == 1 && strcmp(other->inbox[0].reason, "refused") == 0);
-    cr_assert_eq(workers_figure(BROKER_FIGURE_RETRY_BYTES), 0);
+    cr_assert_eq(workers_stat(BROKER_STAT_RETRY_BYTES), 0);
     driver_close();
 }
 
@@ -102,7 +102,7 @@ Test(retries, a_time_out_and_an_abort_are_failures_and_a_close_is_none) {
     worker_join(one, BROKER_SUB_SHARED, 10);
     expect_and_ack(one, 0, 2);
     expect_nothing(one, 5000);
-    cr_assert_eq(workers_figure(BROKER_FIGURE_RETRY_TIMEOUTS), 1);
+    cr_assert_eq(workers_stat(BROKER_STAT_RETRY_TIMEOUTS), 1);
     driver_close();
 }
 
@@ -160,7 +160,7 @@ Test(retries, a_key_goes_on_when_its_waiting_entry_is_skipped) {
     expect_nothing(one, 500);
     driver_admin("POST", "/subscription/s/skip/1", NULL);
     (void)expect(one, KEYS, 0);
-    cr_assert_eq(workers_figure(BROKER_FIGURE_RETRY_WAITING), 0);
+    cr_assert_eq(workers_stat(BROKER_STAT_RETRY_WAITING), 0);
     driver_close();
 }
 
@@ -188,7 +188,7 @@ Test(retries, a_message_that_kills_its_consumer_is_found_among_its_neighbours) {
     for (unsigned i = 0; i < 2; i++) {
         workers_open(9, "{\"queue.retry.max\":\"1\"}", 100);
         cr_assert_leq(crash_until_done(i ? BROKER_SUB_KEY_SHARED : BROKER_SUB_SHARED, 70), 5);
-        cr_assert_eq(workers_figure(BROKER_FIGURE_RETRY_CRASHES), 2);
+        cr_assert_eq(workers_stat(BROKER_STAT_RETRY_CRASHES), 2);
         workers_read_letters(other);
         cr_assert(other->received == 1 && other->inbox[0].number == 70);
         cr_assert_str_eq(other->inbox[0].reason, "crashed");
@@ -358,14 +358,14 @@ Test(retries, a_seek_takes_back_the_letters_that_were_under_way) {
     refused_publish(2);
     worker_join(one, BROKER_SUB_SHARED, 1);
     (void)expect_and_nack(one, REFUSED, 0);
-    UNTIL(workers_figure(BROKER_FIGURE_DEAD_LETTER_FAILURES));
+    UNTIL(workers_stat(BROKER_STAT_DEAD_LETTER_FAILURES));
     worker_leave(one, false);
     driver_admin("POST", "/subscription/s/resetcursor", "{\"ledgerId\":-1,\"entryId\":-1}");
     driver_admin("DELETE", "-s-DLQ/maxMessageSize", NULL);
     worker_join(one, BROKER_SUB_SHARED, 2);
     (void)expect(one, REFUSED, 0);
     (void)expect_and_nack(one, REFUSED + 1, 0);
-    UNTIL(workers_figure(BROKER_FIGURE_DEAD_LETTERED));
+    UNTIL(workers_stat(BROKER_STAT_DEAD_LETTERED));
     workers_read_letters(other);
     cr_assert(other->received == 1 && other->inbox[0].number == REFUSED + 1 && backlog() == 1);
     driver_close();

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/entry_properties.h"
 
@@ -65,10 +65,10 @@ struct broker_subscription *workers_subscription(void) {
     return broker_topic_subscription(driver.topic, RT_BYTES_LITERAL("s"));
 }
 
-uint64_t workers_figure(unsigned figure) {
-    struct broker_figures figures = {0};
-    (void)broker_figures_collect(driver.topic, workers_subscription(), &figures);
-    return figures.values[figure];
+uint64_t workers_stat(unsigned statistic) {
+    struct broker_feature_stats stats = {0};
+    (void)broker_feature_stats_collect(driver.topic, workers_subscription(), &stats);
+    return stats.values[statistic];
 }
 
 static void reasons_get(void *whys) {

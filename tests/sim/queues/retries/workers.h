@@ -40,7 +40,7 @@ void workers_open(uint64_t seed, const char *properties, unsigned count);
 void workers_publish(unsigned number);
 void workers_kill_broker(void);
 struct broker_subscription *workers_subscription(void);
-uint64_t workers_figure(unsigned figure);
+uint64_t workers_stat(unsigned statistic);
 const char *workers_blocked_by(void);  // the name of the first reason
 
 void worker_join(struct worker *worker, enum broker_subscription_type type, uint32_t permits);

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "broker/parts/delayed/delaying.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/halves/shop.h"
 
@@ -21,7 +21,7 @@ static struct state {
         unsigned deliveries, turn;
     } messages[MESSAGES_MAX];
     unsigned count, sending, turns;
-    const char *companion, *target;
+    const char *staging, *target;
     struct client *client;
     struct client_producer *producer;
     struct client_producer_owner producing;
@@ -85,7 +85,7 @@ static void client_begin(void *argument) {
 }
 
 static void producer_open(void *argument) {
-    const struct client_producer_options options = {.topic = state.companion,
+    const struct client_producer_options options = {.topic = state.staging,
                                                     .send_timeout_ms = RT_NO_TIMEOUT};
     (void)argument;
     state.producing.opened = on_producer;
@@ -136,7 +136,7 @@ static void send_after(uint64_t delay_ms) {
     cluster_run(cluster.user_loop, message_send, &delay_ms);
 }
 
-// From now on no client knows the companion.
+// From now on no client knows the staging topic.
 static void producer_leave(void) {
     AWAIT(!state.sending);
     step_run(close_one);
@@ -156,7 +156,7 @@ static void world_open(uint64_t seed, bool is_partitioned, const char *flag) {
                                   "--backlogQuotaCheckIntervalInSeconds=1",
                                   "--brokerDeleteInactiveTopicsFrequencySeconds=5", NULL, NULL};
     flags[3] = flag;
-    state = (struct state){.companion = is_partitioned ? FULL(OF_PARTITION) : FULL(PLAIN),
+    state = (struct state){.staging = is_partitioned ? FULL(OF_PARTITION) : FULL(PLAIN),
                            .target = is_partitioned ? FULL("t-partition-1") : FULL("t")};
     cluster_open(seed, flags);
     admin("PUT", is_partitioned ? PATH("t/partitions") : PATH("t"), is_partitioned ? "2" : NULL);
@@ -173,15 +173,15 @@ static void world_close(void) {
     cluster_close();
 }
 
-static uint64_t figure(enum broker_figure which) {
-    const struct broker_topic *topic = shop_topic(state.companion);
-    struct broker_figures figures;
-    return topic && broker_figures_collect(topic, NULL, &figures) ? figures.values[which]
-                                                                  : UINT64_MAX;
+static uint64_t statistic(enum broker_stat which) {
+    const struct broker_topic *topic = shop_topic(state.staging);
+    struct broker_feature_stats stats;
+    return topic && broker_feature_stats_collect(topic, NULL, &stats) ? stats.values[which]
+                                                                      : UINT64_MAX;
 }
 
 static bool waits(uint64_t count) {
-    return figure(BROKER_FIGURE_SCHEDULED_WAITING) == count;
+    return statistic(BROKER_STAT_SCHEDULED_WAITING) == count;
 }
 
 static void each_arrived_once(unsigned from) {
@@ -214,8 +214,8 @@ static void fault_inject(void) {
 
 // Waits until a move is under way, so that the fault meets one of its steps.
 static void next_due_await(void) {
-    AWAIT(shop_topic(state.companion));
-    const struct rt_machine *owner = rt_loop_machine(shop_topic(state.companion)->loop);
+    AWAIT(shop_topic(state.staging));
+    const struct rt_machine *owner = rt_loop_machine(shop_topic(state.staging)->loop);
     const uint64_t now_ms = rt_machine_wall_ns(owner) / RT_NS_PER_MS;
     uint64_t first_ms = UINT64_MAX;
     for (unsigned i = 0; i < state.count; i++) {
@@ -278,11 +278,11 @@ Test(sim_scheduled, long_timers_lie_in_ledgers_and_hold_no_earlier_message_back)
     step_run(reader_open);
     for (unsigned i = 0; i < 200; i++) send_after(3 * (uint64_t)DAY_MS);
     AWAIT(!state.sending);
-    AWAIT(managed_ledger_property(shop_topic(state.companion)->log, BROKER_DELAY_PROPERTY).size);
+    AWAIT(managed_ledger_property(shop_topic(state.staging)->log, BROKER_DELAY_PROPERTY).size);
     admin("PUT", PATH(OF_PARTITION "/unload"), NULL);
     send_after(3000);
     each_arrived_once(200);
-    SHOP_ASSERT(waits(200) && !figure(BROKER_FIGURE_SCHEDULED_STUCK), "");
+    SHOP_ASSERT(waits(200) && !statistic(BROKER_STAT_SCHEDULED_STUCK), "");
     world_close();
 }
 
@@ -298,7 +298,7 @@ Test(sim_scheduled, no_policy_drops_a_waiting_message_or_its_unused_target) {
         cluster_pass_ms(4 * MINUTE_MS - 10000);
         SHOP_ASSERT(waits(30), "");
         admin("POST", SPACE_PATH "/autoTopicCreation", "{\"allowAutoTopicCreation\":false}");
-        AWAIT(figure(BROKER_FIGURE_SCHEDULED_DELIVERED) == 30);
+        AWAIT(statistic(BROKER_STAT_SCHEDULED_DELIVERED) == 30);
         step_run(reader_open);
         each_arrived_once(0);
         world_close();
@@ -312,11 +312,11 @@ Test(sim_scheduled, messages_wait_while_their_target_refuses_and_say_so) {
     for (unsigned i = 0; i < 20; i++) send_after(5000);
     producer_leave();
     admin("POST", SPACE_PATH "/encryptionRequired", "true");
-    AWAIT(figure(BROKER_FIGURE_SCHEDULED_STUCK) == 20);
+    AWAIT(statistic(BROKER_STAT_SCHEDULED_STUCK) == 20);
     admin("POST", SPACE_PATH "/encryptionRequired", "false");
     each_arrived_once(0);
     order_check();
-    SHOP_ASSERT(!figure(BROKER_FIGURE_SCHEDULED_STUCK), "");
+    SHOP_ASSERT(!statistic(BROKER_STAT_SCHEDULED_STUCK), "");
     world_close();
 }
 
@@ -332,9 +332,9 @@ Test(sim_scheduled, a_deleted_target_takes_its_messages_along_and_its_successor_
         admin("DELETE", path, NULL);
         if (has_successor) admin("PUT", path, is_partitioned ? "2" : NULL);
         if (has_successor) step_run(reader_open);
-        AWAIT(!shop_topic(state.companion));
+        AWAIT(!shop_topic(state.staging));
         cluster_pass_ms(30000);
-        SHOP_ASSERT(!state.turns && !shop_topic(state.companion), "");
+        SHOP_ASSERT(!state.turns && !shop_topic(state.staging), "");
         SHOP_ASSERT(has_successor || !shop_topic(state.target), "");
         world_close();
     }
@@ -349,7 +349,7 @@ static void on_unbound(struct managed_op *op, rt_err err) {
 static void unbind(void *argument) {
     static struct managed_op op;
     (void)argument;
-    managed_ledger_set_property(shop_topic(state.companion)->log, &op,
+    managed_ledger_set_property(shop_topic(state.staging)->log, &op,
                                 RT_BYTES_LITERAL("geminga.delayTarget"),
                                 RT_BYTES_LITERAL("of another cluster"), on_unbound);
 }
@@ -361,12 +361,12 @@ Test(sim_scheduled, messages_wait_for_a_target_that_this_cluster_never_had) {
     send_after(MINUTE_MS);
     producer_leave();
     state.is_done = false;
-    cluster_run(shop_topic(state.companion)->loop, unbind, NULL);
+    cluster_run(shop_topic(state.staging)->loop, unbind, NULL);
     cluster_await(&state.is_done);
     admin("DELETE", PATH("t"), NULL);
     admin("PUT", PATH(PLAIN "/unload"), NULL);
     cluster_pass_ms(65 * (uint64_t)MINUTE_MS);
-    SHOP_ASSERT(figure(BROKER_FIGURE_SCHEDULED_STUCK) == 1, "");
+    SHOP_ASSERT(statistic(BROKER_STAT_SCHEDULED_STUCK) == 1, "");
     admin("PUT", PATH("t"), NULL);
     step_run(reader_open);
     each_arrived_once(0);

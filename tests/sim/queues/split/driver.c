@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { PATIENCE_MS = 120000, LOOK_MS = 100 };
+enum { TIMEOUT_MS = 120000, LOOK_MS = 100 };
 
 struct driver driver;
 
@@ -21,7 +21,7 @@ void driver_admin(const char *method, const char *path, const char *body) {
     char full[256];
     int status = 0;
     snprintf(full, sizeof(full), DRIVER_PATH "%s", path);
-    for (unsigned i = 0; i < PATIENCE_MS / LOOK_MS; i++) {
+    for (unsigned i = 0; i < TIMEOUT_MS / LOOK_MS; i++) {
         unsigned broker = (driver.owner + i) % CLUSTER_BROKERS;
         status = cluster_admin(broker, method, full, body);
         if (status != 307 && status != 503) break;
@@ -193,7 +193,7 @@ void driver_nack(const struct driver_delivery *delivery) {
 }
 
 void driver_await_deliveries(unsigned count) {
-    uint64_t end_ms = cluster_now_ms() + PATIENCE_MS;
+    uint64_t end_ms = cluster_now_ms() + TIMEOUT_MS;
     while (driver.delivery_count < count) {
         cr_assert(cluster_now_ms() < end_ms && rt_sim_step(cluster.world.sim),
                   "seed %llu: %u deliveries instead of %u", driver.seed, driver.delivery_count,

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/parts/queues/priorities/priorities.h"
-#include "broker/parts/queues/shared/figures.h"
+#include "broker/parts/queues/shared/stats.h"
 #include "broker/topic/blocked_reason.h"
 #include "tests/lib/batches.h"
 #include "tests/lib/seeds.h"
@@ -255,9 +255,9 @@ Test(sim_priorities, a_retry_waits_and_then_takes_its_place_in_its_own_level) {
 }
 
 static uint64_t entries_read(void) {
-    struct broker_figures figures;
-    cr_assert(broker_figures_collect(driver.topic, NULL, &figures));
-    return figures.values[BROKER_FIGURE_PRIORITY_READS];
+    struct broker_feature_stats stats;
+    cr_assert(broker_feature_stats_collect(driver.topic, NULL, &stats));
+    return stats.values[BROKER_STAT_PRIORITY_READS];
 }
 
 Test(sim_priorities, a_new_owner_reads_only_the_entries_behind_the_last_record, .timeout = 120) {

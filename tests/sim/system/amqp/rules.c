@@ -343,7 +343,7 @@ static void single_consumer_check(const struct application *worker, const struct
 // time-out leaves open whether the message is stored.
 static bool has_timed_out_behind_store(const struct task *task) {
     return task->publisher->flow->refuses && store_failed_read_end() > task->sent_ns &&
-           task->answered_ns >= task->sent_ns + MILLISECONDS(AMQP_LINK_PATIENCE_MS);
+           task->answered_ns >= task->sent_ns + MILLISECONDS(AMQP_LINK_TIMEOUT_MS);
 }
 
 static void origin_check(const struct application *worker, const struct task *task,

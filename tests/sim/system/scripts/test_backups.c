@@ -5,7 +5,7 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/scripts/script.h"
 
-// A request is repeated for 5 s, and there are more offloaded ledgers than lanes of the backup.
+// A request is repeated for 5 s, and there are more offloaded ledgers than workers of the backup.
 static void backup_without_offload_store(void) {
     enum { ROUNDS = 6, BOUND_S = 10 };
     for (unsigned i = 0; i < ROUNDS; i++) {

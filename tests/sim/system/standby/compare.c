@@ -10,7 +10,7 @@
 #include "tests/sim/system/standby/pair.h"
 
 #define LEDGERS_ROOT "/ledgers"
-enum { LEDGERS_MAX = 2048, PATIENCE_S = 120, RETRY_MS = 250, RETRIES_MAX = 40 };
+enum { LEDGERS_MAX = 2048, TIMEOUT_S = 120, RETRY_MS = 250, RETRIES_MAX = 40 };
 
 struct digest {
     int64_t id, last_entry, ctime_ms;
@@ -181,7 +181,7 @@ static void reader_run(struct reader *self, unsigned region, bool seeks_pin) {
     self->seeks_pin = seeks_pin;
     self->is_done = false;
     rt_sim_start(self->node);
-    if (!flag_await(&self->is_done, SECONDS(PATIENCE_S)))
+    if (!flag_await(&self->is_done, SECONDS(TIMEOUT_S)))
         rule_broken("operators get answers", "reading the cluster does not end");
 }
 

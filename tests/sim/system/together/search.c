@@ -206,7 +206,7 @@ void messages_search(const struct step *step) {
 void search_check_end(unsigned region) {
     const unsigned number = (unsigned)(run.plan->seed % 997);
     for (uint64_t began_ns = now_ns(); !search_run(region, 0, number); time_pass(SECONDS(1))) {
-        if (now_ns() - began_ns > patience_ns(COMPLETION_S, 8))
+        if (now_ns() - began_ns > wait_timeout_ns(COMPLETION_S, 8))
             rule_overdue("searches end", "%s: %.500s", region_names[region], rest_text());
     }
 }

@@ -4,13 +4,13 @@
 
 // Time limit of a simulated conversation. It lies between the server's limits for a slow request
 // (30 s) and for an idle connection (60 s), so a server that applies the wrong one fails.
-enum { SEEDS = 8, SIM_PATIENCE_MS = 45000 };
+enum { SEEDS = 8, SIM_TIMEOUT_MS = 45000 };
 
 static void check_talk(const struct http_talk *talk, const char *transport, uint64_t seed) {
     struct http_run *run = RT_NEW(struct http_run);
     run->harness.transport = transport;
     run->harness.seed = seed;
-    if (seed) run->harness.patience_ms = SIM_PATIENCE_MS;
+    if (seed) run->harness.timeout_ms = SIM_TIMEOUT_MS;
     http_run_set(run, talk);
     bool good = seed ? harness_run_sim(&run->harness) : harness_run_real(&run->harness);
     cr_assert(good, "\"%s\" over %s, seed %lu: %s", talk->name, transport, (unsigned long)seed,

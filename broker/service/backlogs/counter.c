@@ -1,0 +1,419 @@
+// Counts ready messages and their bytes. The cursor counts entries, and the message counter adds
+// what batches, chunks and delays change about that. It reads only entries that the backlog has not
+// appended itself. An entry that is not counted yet passes for one message without bytes.
+#include "broker/parts/delayed/delaying.h"
+#include "broker/parts/offsets/offsets.h"
+#include "broker/service/backlogs/state.h"
+#include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/managed_tiers.h"
+#include "broker/topic/delivery.h"
+
+enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20, PROGRESS_MS = 10000 };
+
+// The messages at other consumers of the subscription.
+static uint64_t foreign_count(const struct broker_backlog *self) {
+    return self->subscription->unacked - self->consumer.unacked;
+}
+
+// Returns whether others have changed anything since the last call.
+static bool withdrawals_note(struct broker_backlog *self) {
+    const struct broker_acks *acks = backlog_acks(self);
+    const struct backlog_withdrawals former = self->counter.known;
+    const struct backlog_withdrawals now = {
+        .acked = acks->done + acks->behind,
+        .partial_acks = self->subscription->partial_acks,
+        .foreign_unacked = foreign_count(self),
+        .foreign_entrusted = self->subscription->entrusted - self->consumer.entrusted};
+    self->counter.known = now;
+    return now.acked != former.acked || now.partial_acks != former.partial_acks ||
+           now.foreign_unacked != former.foreign_unacked ||
+           now.foreign_entrusted != former.foreign_entrusted;
+}
+
+// Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
+// not be subtracted from the ready ones twice.
+static void taken_remove_acked(struct broker_backlog *self) {
+    uint64_t at = 1;
+    while (at && (at = broker_ordinal_set_next(&self->taken.entries, at))) {
+        const uint64_t acked = broker_acks_next_acked(backlog_acks(self), at);
+        if (acked == at) backlog_taken_withdraw(&self->taken, at);
+        at = acked;
+    }
+    struct backlog_taken_batch *batch, *next;
+    HASH_ITER (hh, self->taken.batches, batch, next) {
+        const struct broker_batch_acks *left =
+            broker_acks_batch(backlog_acks(self), batch->ordinal);
+        if (left) backlog_taken_keep_only(&self->taken, batch, left->words, left->word_count);
+    }
+}
+
+// STARTING AGAIN
+
+// Until the entries are counted, batches and bytes would be missing from the counts.
+static void debt_note(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    const uint64_t last = broker_topic_last_readable(self->topic);
+    if (counter->is_irregular || counter->needs_bytes || counter->counted < last)
+        counter->owed = last;
+}
+
+void backlog_counter_restart(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    debt_note(self);
+    if (counter->counted > counter->indexed) counter->indexed = counter->counted;
+    if (counter->counted > counter->sifted) counter->sifted = counter->counted;
+    taken_remove_acked(self);
+    counter->counted = backlog_acks(self)->done;
+    (void)withdrawals_note(self);
+    counter->txn_changes = self->subscription->txn_changes;
+    backlog_chains_clear(&counter->chains);
+    backlog_weights_clear(&counter->weights);
+    counter->is_stale = false;
+    counter->surplus = 0;
+    counter->bytes = 0;
+    counter->has_exact_bytes = true;
+    counter->is_irregular = counter->has_delays = counter->may_be_high = counter->may_be_low =
+        false;
+    backlog_wake(self);
+}
+
+// Claims may cause this with each message, so reading pauses if it happens often.
+static void counter_discard(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    uint64_t now_ns = rt_loop_now(self->loop), pause_ns = BACKLOG_RETRY_MS * RT_NS_PER_MS;
+    if (!rt_timer_is_armed(&counter->pause) && counter->restarted_ns &&
+        now_ns > counter->restarted_ns && now_ns - counter->restarted_ns < pause_ns)
+        rt_timer_after(&counter->pause, pause_ns);
+    counter->restarted_ns = now_ns;
+    backlog_counter_restart(self);
+}
+
+static void bytes_forget(struct broker_backlog *self) {
+    self->counter.has_exact_bytes = false;
+    if (self->counter.needs_bytes) counter_discard(self);
+}
+
+void backlog_counter_claim(struct broker_backlog *self, uint64_t ordinal) {
+    if (!self->counter.keeps_weights) return bytes_forget(self);
+    (void)broker_ordinal_set_add(&self->counter.weights.unsettled, ordinal);
+    self->counter.is_stale = true;
+}
+
+void backlog_counter_check(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    const bool is_stale =
+        counter->is_stale || counter->txn_changes != self->subscription->txn_changes;
+    if (!withdrawals_note(self) && !is_stale) return;
+    counter->txn_changes = self->subscription->txn_changes;
+    counter->is_stale = false;
+    taken_remove_acked(self);
+    if (counter->keeps_weights) {
+        if (!backlog_weighing_revise(self)) counter_discard(self);
+        if (backlog_weights_wanted(&counter->weights)) backlog_wake(self);
+        return;
+    }
+    counter->has_exact_bytes = false;
+    counter->keeps_weights = is_stale || counter->is_irregular || counter->needs_bytes;
+    if (counter->keeps_weights) backlog_counter_restart(self);
+}
+
+// Only a limit makes such a count worth reading the entries again.
+static bool is_too_vague(const struct backlog_counter *counter) {
+    return counter->may_be_high && (counter->needs_count || counter->needs_bytes);
+}
+
+// The index of delayed entries may not have been stored, so these entries are looked for again.
+void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
+    struct backlog_counter *counter = &self->counter;
+    counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
+    (void)withdrawals_note(self);
+    debt_note(self);
+    counter->has_exact_bytes &= is_current;
+    if (counter->has_delays || (counter->is_irregular && !is_current) || is_too_vague(counter) ||
+        (counter->needs_bytes && !counter->has_exact_bytes))
+        backlog_counter_restart(self);
+}
+
+void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count) {
+    if (backlog->topic && needs_count != backlog->counter.needs_count) backlog_wake(backlog);
+    backlog->counter.needs_bytes = needs_bytes;
+    backlog->counter.needs_count = needs_count;
+    if (backlog->topic && is_too_vague(&backlog->counter)) backlog_counter_restart(backlog);
+    if (backlog->topic && !backlog->counter.has_exact_bytes) bytes_forget(backlog);
+}
+
+// COUNTING AN ENTRY
+
+static void mean_update(struct backlog_counter *counter, size_t size) {
+    uint64_t mean = counter->mean_size ? counter->mean_size : size;
+    counter->mean_size = (mean * (MEAN_WEIGHT - 1) + size) / MEAN_WEIGHT;
+}
+
+// Dispatch would tell the index of delayed entries only when it has reached the entry.
+void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
+                               int64_t deliver_at_ms) {
+    if (!backlog_is_delayed(self, ordinal))
+        (void)broker_part_delayed.filter_entry(
+            self->subscription, &(struct managed_entry){.ordinal = ordinal},
+            &(struct broker_entry_facts){.deliver_at_ms = deliver_at_ms});
+    self->counter.has_delays |= backlog_is_delayed(self, ordinal);
+}
+
+uint64_t backlog_counter_next_unindexed(const struct broker_backlog *self, uint64_t ordinal) {
+    if (ordinal <= self->counter.counted) ordinal = self->counter.counted + 1;
+    if (ordinal <= self->counter.indexed) ordinal = self->counter.indexed + 1;
+    return broker_acks_next_open(backlog_acks(self),
+                                 broker_parts_next(self->subscription, ordinal));
+}
+
+void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
+                             int64_t deliver_at_ms) {
+    if (deliver_at_ms > 0) backlog_counter_add_delay(self, ordinal, deliver_at_ms);
+    if (ordinal == self->counter.sifted + 1) self->counter.sifted = ordinal;
+    if (ordinal != self->counter.counted + 1) {
+        if (self->counter.needs_bytes && ordinal > self->counter.owed) self->counter.owed = ordinal;
+        return;
+    }
+    self->counter.counted = ordinal;
+    if (deliver_at_ms <= 0) mean_update(&self->counter, size);
+    if (self->counter.keeps_weights)
+        backlog_weighing_add(self, backlog_weight_of_own(ordinal, size, deliver_at_ms > 0));
+    else if (deliver_at_ms <= 0)
+        self->counter.bytes += size;
+}
+
+static void entry_discard(struct broker_backlog *self, uint64_t ordinal) {
+    broker_subscription_discard(self->subscription, ordinal);
+    self->counter.known.acked++;
+}
+
+static void entry_sift(struct broker_backlog *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    if (entry->ordinal != self->counter.sifted + 1) return;
+    self->counter.sifted++;
+    if (!broker_acks_has(backlog_acks(self), entry->ordinal) &&
+        !broker_entry_facts(rt_slice_bytes(entry->payload), &facts) && facts.is_marker)
+        entry_discard(self, entry->ordinal);
+}
+
+// What dispatch will skip must not count, or a length limit drops a message in its place. Returns
+// false if it is not known yet whether the entry will be delivered.
+static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    if (broker_acks_has(backlog_acks(self), entry->ordinal)) return true;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
+        backlog_weighing_add(self, backlog_weight_new(self->loop, entry, NULL));
+        return true;
+    }
+    enum broker_dispatch_decision decision =
+        facts.is_marker ? BROKER_DISPATCH_SKIP
+                        : broker_part_transactions.filter_entry(self->subscription, entry, &facts);
+    if (decision == BROKER_DISPATCH_SEND)
+        decision = broker_part_sent_back.filter_entry(self->subscription, entry, &facts);
+    if (decision == BROKER_DISPATCH_SKIP) {
+        entry_discard(self, entry->ordinal);
+        return true;
+    }
+    if (decision == BROKER_DISPATCH_WAIT) return false;
+    if (facts.deliver_at_ms > 0)
+        backlog_counter_add_delay(self, entry->ordinal, facts.deliver_at_ms);
+    else if (backlog_is_free(self, entry->ordinal))
+        backlog_urgent_notice(self, entry->ordinal, &facts);
+    struct backlog_weight *weight = backlog_weight_new(self->loop, entry, &facts);
+    for (uint32_t i = 0; i < weight->size_count; i++) mean_update(&self->counter, weight->sizes[i]);
+    backlog_weighing_add(self, weight);
+    return true;
+}
+
+// Weights are read ahead of the consumers, as memory for them becomes free.
+static void entry_supply(struct broker_backlog *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    if (!broker_ordinal_set_has(&self->counter.weights.unweighed, entry->ordinal)) return;
+    const rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
+    backlog_weighing_supply(self, backlog_weight_new(self->loop, entry, err ? NULL : &facts));
+}
+
+// READING
+
+// Dispatch reports entries that cannot be read.
+static void on_read(void *context, const struct managed_read *read, rt_err err) {
+    struct broker_backlog *self = context;
+    struct backlog_counter *counter = &self->counter;
+    counter->is_reading = false;
+    if (!self->topic) return;
+    backlog_counter_check(self);
+    if (err == RT_ENOTFOUND && read->gone >= read->first) {
+        if (read->first == counter->counted + 1) counter->counted = read->gone;
+        if (read->first == counter->sifted + 1) counter->sifted = read->gone;
+    }
+    for (unsigned i = 0; !err && i < read->count; i++) {
+        entry_supply(self, &read->entries[i]);
+        if (read->entries[i].ordinal != counter->counted + 1)
+            entry_sift(self, &read->entries[i]);
+        else if (entry_count(self, &read->entries[i]))
+            counter->counted++;
+        else
+            err = RT_EAGAIN;
+    }
+    if (err) rt_timer_after(&counter->pause, BACKLOG_RETRY_MS * RT_NS_PER_MS);
+    backlog_change(self);
+}
+
+static bool rests_at(const struct broker_backlog *self, uint64_t ordinal) {
+    const struct backlog_counter *counter = &self->counter;
+    return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
+           managed_ledger_reads_tiered(self->topic->log, ordinal);
+}
+
+bool backlog_counter_rests(const struct broker_backlog *self) {
+    return rests_at(self, self->counter.counted + 1);
+}
+
+// A count is not worth a large download. Dispatch discards the markers that this leaves.
+static void sifting_skip_large(struct broker_backlog *self) {
+    const struct managed_ledger *log = self->topic->log;
+    const uint64_t sifted = self->counter.sifted;
+    const uint64_t end = managed_ledger_next_local(log, sifted + 1) - 1;
+    if (end > sifted && managed_ledger_bytes_behind(log, sifted) >
+                            managed_ledger_bytes_behind(log, end) + SIFT_TIERED_BYTES_MAX)
+        self->counter.sifted = end;
+}
+
+// Returns the ordinal behind which it reads. Replication keeps adding markers, which would pass for
+// messages. So a replicated queue reads unseen entries once, also while the message counter rests.
+static uint64_t counter_pass(struct broker_backlog *self, uint64_t last) {
+    const uint64_t unweighed = backlog_weights_wanted(&self->counter.weights);
+    if (unweighed && !rests_at(self, unweighed)) return unweighed - 1;
+    if (self->counter.counted >= last) return UINT64_MAX;
+    if (!backlog_counter_rests(self)) return self->counter.counted;
+    if (!self->topic->settings.replicates) return UINT64_MAX;
+    sifting_skip_large(self);
+    return self->counter.sifted;
+}
+
+static bool is_in_debt(const struct broker_backlog *self) {
+    const struct backlog_counter *counter = &self->counter;
+    return (counter->needs_bytes || counter->needs_count) && counter->counted < counter->owed &&
+           counter->counted < broker_topic_last_readable(self->topic);
+}
+
+static int64_t counted_ahead(const struct broker_backlog *self) {
+    return (int64_t)self->counter.counted - (int64_t)backlog_acks(self)->done;
+}
+
+static void progress_await(struct broker_backlog *self) {
+    self->counter.furthest = counted_ahead(self);
+    rt_timer_after(&self->counter.progress, PROGRESS_MS * RT_NS_PER_MS);
+}
+
+// An unreadable entry, or one restart after the other, must not stop publishers for good.
+static void on_progress_due(struct rt_timer *timer) {
+    struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, counter.progress);
+    if (counted_ahead(self) > self->counter.furthest) return progress_await(self);
+    self->counter.is_awaited = false;
+    self->counter.is_overdue = true;
+    backlog_change(self);
+}
+
+bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
+    if (!backlog->topic) return false;
+    backlog_counter_check(backlog);
+    if (!is_in_debt(backlog) || backlog->counter.is_overdue) return false;
+    if (backlog->counter.is_awaited) return true;
+    backlog->counter.is_awaited = true;
+    progress_await(backlog);
+    backlog_wake(backlog);
+    return true;
+}
+
+// An awaited count is read without free memory, which the waiting publishes may have used up.
+void backlog_counter_advance(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    uint64_t last = broker_topic_last_readable(self->topic);
+    backlog_counter_check(self);
+    bool is_blank = counter->has_exact_bytes && !counter->bytes && !counter->is_irregular &&
+                    !counter->has_delays;
+    if ((!is_blank || counter->may_be_high) && backlog_acks(self)->done >= counter->counted)
+        backlog_counter_restart(self);
+    counter->counted = broker_acks_next_open(backlog_acks(self), counter->counted + 1) - 1;
+    if (counter->counted > counter->sifted) counter->sifted = counter->counted;
+    counter->sifted = broker_acks_next_open(backlog_acks(self), counter->sifted + 1) - 1;
+    if ((counter->is_awaited || counter->is_overdue) && !is_in_debt(self)) {
+        counter->is_awaited = counter->is_overdue = false;
+        rt_timer_cancel(&counter->progress);
+        self->has_changed = true;
+    }
+    if (counter->is_reading || self->purges || rt_timer_is_armed(&counter->pause)) return;
+    const uint64_t passed = counter_pass(self, last);
+    if (passed >= last || (!counter->is_awaited && !backlog_may_read(self))) return;
+    counter->is_reading = true;
+    backlog_read(self, passed + 1, last, on_read, self);
+}
+
+static void on_pause_over(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, counter.pause));
+}
+
+void backlog_counter_init(struct broker_backlog *self) {
+    rt_timer_init(&self->counter.pause, self->loop, on_pause_over, "backlog.census");
+    rt_timer_init(&self->counter.progress, self->loop, on_progress_due, "backlog.progress");
+}
+
+// THE RESULT
+
+// The offsets of a stream have gaps, so its entries are counted.
+static struct broker_backlog_counts stream_counts(struct broker_backlog *self) {
+    const struct broker_ledger_list *spans = backlog_spans(self);
+    const uint64_t deleted = broker_offsets_last_deleted(self->topic);
+    uint64_t first = broker_ledger_list_first(spans);
+    if (deleted > first) first = deleted;
+    if (self->stream.below_start > first) first = self->stream.below_start;
+    backlog_stream_locate_start(self);
+    return (struct broker_backlog_counts){.ready = broker_ledger_list_last(spans) - first,
+                                          .ready_bytes =
+                                              managed_ledger_bytes_behind(self->topic->log, first)};
+}
+
+// An uncounted batch passes for one message, from which all its taken ones are subtracted.
+static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
+    const uint64_t counted = self->counter.counted;
+    if (last < broker_ledger_list_last(backlog_spans(self))) return true;
+    if (backlog_counter_is_provisional(&self->counter)) return true;
+    if (counted < last && foreign_count(self)) return true;
+    return self->taken.batches && broker_ordinal_set_next(&self->taken.entries, counted + 1);
+}
+
+static bool may_count_too_few(const struct broker_backlog *self, uint64_t last) {
+    return self->counter.counted < last || self->counter.may_be_low;
+}
+
+// Dispatch knows this without the message counter.
+static bool has_unread(const struct broker_backlog *self, uint64_t last) {
+    const struct broker_subscription *subscription = self->subscription;
+    return self->intake.count || subscription->has_entries || subscription->again.count ||
+           broker_acks_next_open(backlog_acks(self), subscription->next) <= last;
+}
+
+struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog) {
+    const struct backlog_counter *counter = &backlog->counter;
+    if (!backlog->topic) return (struct broker_backlog_counts){0};
+    if (backlog_is_stream(backlog)) return stream_counts(backlog);
+    backlog_counter_check(backlog);
+    const struct broker_acks *acks = backlog_acks(backlog);
+    uint64_t last = broker_topic_last_readable(backlog->topic);
+    struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
+                                           .withdrawals = backlog->taken.withdrawals};
+    counts.has_withheld = has_withheld(backlog, last);
+    uint64_t others =
+        acks->done + acks->behind + backlog->taken.count + foreign_count(backlog) + counts.delayed;
+    int64_t ready = (int64_t)last - (int64_t)others + counter->surplus;
+    counts.may_have_more =
+        ready <= 0 && may_count_too_few(backlog, last) && has_unread(backlog, last);
+    if (ready <= 0) return counts;
+    bool is_known = counter->needs_bytes || (counter->has_exact_bytes && counter->counted >= last);
+    counts.ready = (uint64_t)ready;
+    uint64_t uncounted = last > counter->counted ? last - counter->counted : 0;
+    counts.unsure = uncounted < counts.ready ? uncounted : counts.ready;
+    counts.ready_bytes = is_known ? counter->bytes : counts.ready * counter->mean_size;
+    return counts;
+}
