@@ -263,10 +263,10 @@ void broker_keys_leave(struct broker_keys *keys, struct broker_member *member) {
 
 // ENTRIES
 
-struct broker_member *broker_keys_recipient(const struct broker_keys *keys, uint32_t number,
+struct broker_member *broker_keys_recipient(const struct broker_keys *keys, uint32_t slot_number,
                                             uint64_t ordinal) {
-    const struct broker_slot *slot = slot_find(keys, number);
-    struct broker_member *owner = broker_keys_owner(keys, number_in_use(keys, number));
+    const struct broker_slot *slot = slot_find(keys, slot_number);
+    struct broker_member *owner = broker_keys_owner(keys, number_in_use(keys, slot_number));
     if (!slot || keys->is_loose) return owner;
     if ((slot->sent && slot->holder != owner) || is_paused(slot, ordinal)) return NULL;
     return slot->waiting.count && broker_ordinal_queue_first(&slot->waiting) < ordinal ? NULL

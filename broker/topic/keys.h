@@ -93,7 +93,7 @@ struct broker_member *broker_keys_rival(const struct broker_keys *keys,
 void broker_keys_leave(struct broker_keys *keys, struct broker_member *member);
 
 // Returns the member that may get the entry now, if it has permits. NULL: the entry has to wait.
-struct broker_member *broker_keys_recipient(const struct broker_keys *keys, uint32_t slot,
+struct broker_member *broker_keys_recipient(const struct broker_keys *keys, uint32_t slot_number,
                                             uint64_t ordinal);
 // The entry was sent to the member that broker_keys_recipient returned.
 void broker_keys_sent(struct broker_keys *keys, uint32_t number, uint64_t ordinal);

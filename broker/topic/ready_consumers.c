@@ -33,8 +33,9 @@ void broker_ready_consumers_offer(struct broker_consumer *consumer) {
     if (consumer->ready_place || !broker_subscription_is_shared(subscription)) return;
     if (ready_consumers->count == ready_consumers->capacity) {
         ready_consumers->capacity = ready_consumers->capacity ? 2 * ready_consumers->capacity : 2;
-        ready_consumers->heap = rt_realloc(
-            ready_consumers->heap, ready_consumers->capacity * sizeof(struct broker_consumer *));
+        ready_consumers->heap = (struct broker_consumer **)rt_realloc(
+            (void *)ready_consumers->heap,
+            ready_consumers->capacity * sizeof(struct broker_consumer *));
     }
     heap_settle(ready_consumers, ready_consumers->count++, consumer);
 }

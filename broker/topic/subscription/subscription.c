@@ -82,7 +82,7 @@ void broker_subscription_free(struct broker_subscription *subscription) {
     broker_subscription_read_drop(subscription);
     broker_read_window_leave(&subscription->window_place);
     rt_account_wait_cancel(&subscription->memory_wait);
-    rt_free(subscription->ready_consumers.heap);
+    rt_free((void *)subscription->ready_consumers.heap);
     broker_redeliveries_forget(subscription);
     broker_ordinal_set_clear(&subscription->again);
     broker_keys_fini(&subscription->keys);

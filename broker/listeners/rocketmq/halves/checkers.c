@@ -161,13 +161,13 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
 static void producer_visit(struct rocketmq_conn *conn, struct rocketmq_staging *staging) {
     if (conn->is_closed) return;
     struct checker *all = conn->states[ROCKETMQ_HALVES], *self = NULL;
-    HASH_FIND_PTR(all, &staging, self);
+    HASH_FIND_PTR(all, (const void *)&staging, self);
     if (!self) {
         self = RT_NEW(struct checker);
         self->staging = staging;
         self->conn = conn;
         rt_list_push_back(&staging->checkers, &self->link);
-        HASH_ADD_PTR(all, staging, self);
+        HASH_ADD_KEYPTR(hh, all, (const void *)&self->staging, sizeof(void *), self);
         conn->states[ROCKETMQ_HALVES] = all;
         const struct broker_access access = access_of(self);
         broker_permission_check(&self->permission, &conn->principal, &access, on_permission);
