@@ -254,7 +254,14 @@ static void local_removed(struct broker_steps *steps, rt_err err) {
     all_remove(job, true, policy_changed);
 }
 
+// Topics read global policies only from __change_events, so a record of them would have no effect.
 static void policy_write(struct manage_job *job) {
+    const struct topic_policies *events = job->service->topics->policies;
+    if (job->request->is_global && own_of(job)->value && events &&
+        topic_policies_keeps_records(events))
+        return manage_refuse(job, BROKER_MANAGE_UNSUPPORTED,
+                             "With authentication, a global policy needs a login of the brokers: "
+                             "set geminga.brokerSecretFile");
     stored_policies_update(job, job->request->is_global, policy_change, policy_changed);
 }
 

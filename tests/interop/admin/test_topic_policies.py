@@ -170,6 +170,14 @@ class LoginsTurnedOn(unittest.TestCase):
         self.assertEqual(self.ask(server, "GET", "persistent/public/default?includeSystemTopic=true"),
                          ["persistent://public/default/new"])
 
+    def test_a_global_policy_that_would_have_no_effect_is_refused(self):
+        server, topic = self.standalone(*self.LOGINS), "persistent/public/default/new"
+        self.ask(server, "PUT", topic)
+        reply = self.send(server, "POST", f"{topic}/retention?isGlobal=true", self.FOR_EVER).getresponse()
+        self.assertIn(b"geminga.brokerSecretFile", reply.read())
+        self.assertEqual(reply.status // 100, 4)
+        self.assertIsNone(self.ask(server, "GET", f"{topic}/retention?isGlobal=true"))
+
     def test_a_broker_that_is_refused_the_policies_loads_no_topic(self):
         cluster = self.enterContext(Cluster(1))
         copies = [f"managedLedgerDefault{key}=1" for key in ("EnsembleSize", "WriteQuorum", "AckQuorum")]
