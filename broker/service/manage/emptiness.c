@@ -108,17 +108,35 @@ void emptiness_announce(struct manage_job *job, broker_step_fn *next) {
     if (announcement_path(job)) broker_steps_create_ephemeral(&job->steps, next);
 }
 
-static void on_withdrawn_late(struct meta_record_op *op, rt_err err) {
+// The session may outlast an outage, so the removal goes on without the job and its deadline. If
+// the session has expired, the record may be that of the topic's next owner.
+struct late_removal {
+    struct meta_record_op op;
+    struct meta_records *records;
+    char *path;
+};
+
+static void late_removal_end(struct meta_record_op *op, rt_err err) {
+    struct late_removal *self = rt_container_of(op, struct late_removal, op);
     (void)err;
-    rt_free(op);
+    rt_free(self->path);
+    rt_free(self);
 }
 
-// The session may outlast an outage, so the removal goes on without the job and its deadline.
+static void on_late_stat(struct meta_record_op *op, rt_err err) {
+    struct late_removal *self = rt_container_of(op, struct late_removal, op);
+    if (err || !op->is_own) return late_removal_end(op, err);
+    meta_record_delete_read(self->records, op, rt_bytes_of(self->path), late_removal_end);
+}
+
 static void on_withdrawn(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ETIMEDOUT)
-        meta_record_delete(broker_service_records(job->service), RT_NEW(struct meta_record_op),
-                           rt_bytes_of(steps->path), -1, on_withdrawn_late);
+    if (err == RT_ETIMEDOUT) {
+        struct late_removal *late = RT_NEW(struct late_removal);
+        late->records = broker_service_records(job->service);
+        late->path = rt_strdup(steps->path);
+        meta_record_stat(late->records, &late->op, rt_bytes_of(late->path), on_late_stat);
+    }
     job->then(job);
 }
 
