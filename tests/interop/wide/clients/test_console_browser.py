@@ -530,7 +530,7 @@ class Access(unittest.TestCase):
         self.ask("PUT", "users/second", {"password": "secret", "superuser": True})
         removals = [{"name": name, "action": "remove"} for name in ("second", "root")]
         results = self.ask("POST", "users?dryRun=true", removals)
-        self.assertEqual([one["result"] for one in results], ["removed", "invalid"])
+        self.assertEqual([one["result"] for one in results], ["invalid", "invalid"])  # neither may rely on the other
 
         self.browser.new_tab()
         self.browser.open(f"http://127.0.0.1:{self.server.http_port}/console/#/users?search=second")
