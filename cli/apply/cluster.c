@@ -14,7 +14,7 @@ struct reading {
     struct apply *run;
     struct apply_requests next;
     struct rt_buf handlers;  // take_fn *, one for each of `next`
-    bool reads_all;        // tenants and namespaces that the file does not name, too
+    bool reads_all;          // tenants and namespaces that the file does not name, too
 };
 
 static void ask(struct reading *self, const struct apply_item *item, const char *path,

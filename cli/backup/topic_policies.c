@@ -122,9 +122,8 @@ static rt_err records_read(struct reading *self, const char *space, bool is_glob
 }
 
 rt_err opened_backup_policies(struct opened_backup *backup, const char *space, json_t *policies) {
-    struct reading self = {.backup = backup,
-                           .scopes = {json_object(), json_object()},
-                           .schema_version = -2};
+    struct reading self = {
+        .backup = backup, .scopes = {json_object(), json_object()}, .schema_version = -2};
     const char *full = rt_arena_print(&self.arena, "persistent://%s/" TOPIC_EVENTS, space);
     rt_err err = broker_name_parse(rt_bytes_of(full), &self.name) ? unreadable(&self) : RT_OK;
     if (!err)

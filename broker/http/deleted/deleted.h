@@ -23,7 +23,7 @@ struct deleted_log {
     int32_t version;
     int64_t changed_ms;  // of its record; its return is the only change
     uint64_t deleted_ms;
-    json_t *kept;        // borrowed from `held`
+    json_t *kept;  // borrowed from `held`
     struct broker_name former, target;
     struct broker_kept_log content;
     bool has_returned;

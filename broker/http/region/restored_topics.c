@@ -6,10 +6,10 @@
 // policies, schema, pages and cursors. Its last write replaces the claim by the topic's record.
 #include <string.h>
 
-#include "broker/catalog/topic_policies/migration.h"
 #include "broker/auth/origin_notes.h"
 #include "broker/backup/renumber.h"
 #include "broker/catalog/policies/topic_claims.h"
+#include "broker/catalog/topic_policies/migration.h"
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/http/call/topic_room.h"
 #include "broker/http/region/region.h"
@@ -33,7 +33,7 @@ struct claim_call {
     struct admin_call call;
     struct broker_name name;
     const char *path, *mark;
-    bool has_whole;  // the partitioned topic exists, and is that of this restore
+    bool has_whole;      // the partitioned topic exists, and is that of this restore
     int64_t topics_max;  // of the namespace
     struct rt_bytes data;
     struct meta_record_op change;
