@@ -9,9 +9,9 @@
 // acknowledged. A COPY, which is a chunk of a replicator or mover, cannot be refused. So its chunk
 // range has no limit of distance, and stays open through an outage of its origin.
 //
-// Entries are UNNOTED if the record has no chunk ranges for them: those of 0.3, of a salvage, and
-// those that are not counted yet. Each of them is taken for the last chunk of the longest possible
-// message.
+// An entry is UNNOTED if the record has no chunk range for it, because the entry is from 0.3, is
+// from a salvage, or is not counted yet. Such an entry is taken for the last chunk of the longest
+// possible message.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_CHUNK_RANGES_H

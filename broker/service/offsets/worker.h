@@ -1,8 +1,9 @@
 // The items of a poll whose topics live on one loop. Private to this folder.
 //
 // The poll's loop posts a VISIT to the worker's loop, which applies the changes of the items, reads
-// what is there, and posts the visit back. Between visits the worker posts one WAKE when a topic
-// has changed. Members under "lent" belong to the worker's loop during a visit, else to the poll's.
+// the available entries of their topics, and posts the visit back. Between visits the worker posts
+// one WAKE when a topic has changed. Members under "lent" belong to the worker's loop during a
+// visit, else to the poll's.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_WORKER_H
 #define GEMINGA_BROKER_SERVICE_OFFSETS_WORKER_H
 
