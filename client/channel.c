@@ -9,6 +9,7 @@
 #include "client/internal.h"
 #include "client/local.h"
 #include "runtime/address.h"
+#include "runtime/backoff.h"
 
 // REQUESTS
 
@@ -384,7 +385,7 @@ static void auth_response_send(struct client_channel *channel, const char *metho
 // The broker waits for the answer until its next check, so the issuer may come back in time.
 static void on_new_credentials(struct client_credentials_request *request, rt_err err) {
     struct client_channel *channel = rt_container_of(request, struct client_channel, credentials);
-    if (err) return rt_timer_after(&channel->challenge_retry, RT_NS_PER_S);
+    if (err) return rt_timer_retry(&channel->challenge_retry, RT_RETRY_NORMAL);
     auth_response_send(channel, request->method, request->data);
 }
 

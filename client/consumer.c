@@ -9,7 +9,7 @@
 #include "client/transaction_parts.h"
 #include "runtime/text/pattern.h"
 
-enum { TOPICS_AGAIN_S = 60, PATTERN_PARTS = 2 };
+enum { TOPICS_REFRESH_S = 60, PATTERN_PARTS = 2 };
 
 struct part {
     struct client_receiver receiver;
@@ -234,7 +234,7 @@ static bool is_matching(const struct client_consumer *consumer, struct rt_bytes 
 static void listed(struct client_retried_request *retried, const struct client_response *response) {
     struct client_consumer *consumer = rt_container_of(retried, struct client_consumer, listing);
     const struct proto_pulsar_topics_response *list;
-    rt_timer_after(&consumer->again, TOPICS_AGAIN_S * RT_NS_PER_S);
+    rt_timer_after(&consumer->again, TOPICS_REFRESH_S * RT_NS_PER_S);
     if (response->result) return opening_over(consumer, response->result, response->text);
     if (response->command->type != PROTO_PULSAR_GET_TOPICS_OF_NAMESPACE_RESPONSE)
         return opening_over(consumer, CLIENT_PROTOCOL, "the response does not match the request");
@@ -261,7 +261,7 @@ static void topics_again(struct rt_timer *timer) {
             client_retried_start(&wanted->retried, consumer->client, partitions_ask,
                                  partitions_known);
     }
-    rt_timer_after(timer, TOPICS_AGAIN_S * RT_NS_PER_S);
+    rt_timer_after(timer, TOPICS_REFRESH_S * RT_NS_PER_S);
 }
 
 static void pattern_start(struct client_consumer *consumer) {
@@ -337,7 +337,7 @@ static bool letters_open(struct client_consumer *consumer) {
 static void start_run(struct rt_task *task) {
     struct client_consumer *consumer = rt_container_of(task, struct client_consumer, start);
     if (!consumer->is_closing) {
-        rt_timer_after(&consumer->again, TOPICS_AGAIN_S * RT_NS_PER_S);
+        rt_timer_after(&consumer->again, TOPICS_REFRESH_S * RT_NS_PER_S);
         bool is_possible = letters_open(consumer);
         if (is_possible && consumer->options.pattern) pattern_start(consumer);
         if (is_possible && !consumer->options.pattern) wanted_start(consumer);

@@ -7,8 +7,9 @@
 #include "client/token_load.h"
 #include "runtime/log.h"
 #include "runtime/text/base64.h"
+#include "runtime/backoff.h"
 
-enum { PAUSE_FIRST_S = 1, PAUSE_MAX_S = 10 };
+enum { INTERVAL_MIN_S = 1 };  // between a successful load and the next
 
 // What plugin and parameters say. The texts are in the arena.
 struct settings {
@@ -32,7 +33,7 @@ struct client_credentials {
     uint64_t serial;     // It counts the changes of `data`.
     // These times count only for OAuth2. No load begins before next_load_ns.
     uint64_t began_ns, renews_ns, expires_ns, next_load_ns;
-    unsigned pause_s;
+    unsigned failures;  // of loads, in a row
     rt_err err;  // It is the result of the last load, and `why` explains it.
     struct rt_why why;
     struct rt_task *closed;
@@ -123,7 +124,7 @@ static void load_accept(struct client_credentials *self) {
     if (!rt_bytes_equal(rt_buf_bytes(&self->data), self->load.token.text)) self->serial++;
     rt_buf_clear(&self->data);
     rt_buf_append(&self->data, self->load.token.text);
-    self->pause_s = PAUSE_FIRST_S;
+    self->failures = 0;
     self->renews_ns = self->began_ns + lifetime_ns / 10 * 9;
     self->expires_ns = self->began_ns + lifetime_ns;
 }
@@ -132,8 +133,7 @@ static void failure_note(struct client_credentials *self) {
     if (!self->err || strcmp(self->why.text, self->load.why.text) != 0)
         rt_log_warn("client", "cannot get a token why=\"%s\"", self->load.why.text);
     self->why = self->load.why;
-    if (self->err)
-        self->pause_s = self->pause_s * 2 < PAUSE_MAX_S ? self->pause_s * 2 : PAUSE_MAX_S;
+    self->failures++;
 }
 
 static void on_loaded(struct token_load *load, rt_err err) {
@@ -146,7 +146,9 @@ static void on_loaded(struct token_load *load, rt_err err) {
     else
         load_accept(self);
     self->err = err;
-    self->next_load_ns = rt_loop_now(self->loop) + self->pause_s * RT_NS_PER_S;
+    self->next_load_ns =
+        rt_loop_now(self->loop) + (err ? rt_backoff_max_ns(RT_RETRY_SHORT, self->failures + 2)
+                                       : INTERVAL_MIN_S * RT_NS_PER_S);
     requests_complete(self, &self->loading);
 }
 
@@ -245,7 +247,6 @@ rt_err client_credentials_open(struct rt_loop *loop, const char *plugin, const c
         return err;
     }
     self->loop = loop;
-    self->pause_s = PAUSE_FIRST_S;
     self->load = (struct token_load){.loop = loop,
                                      .path = self->settings.token_path,
                                      .oauth2 = &self->settings.oauth2,

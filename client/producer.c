@@ -9,7 +9,7 @@
 #include "client/sender.h"
 #include "client/whole_batch.h"
 
-enum { PARTITIONS_AGAIN_S = 60 };
+enum { PARTITIONS_REFRESH_S = 60 };
 
 struct part {
     struct client_sender sender;
@@ -200,18 +200,18 @@ static void schema_known(struct client_retried_request *retried,
         answer->get_schema_response.has_schema)
         producer->options.schema =
             client_schema_copy(&producer->arena, &answer->get_schema_response.schema);
-    rt_timer_after(&producer->again, PARTITIONS_AGAIN_S * RT_NS_PER_S);
+    rt_timer_after(&producer->again, PARTITIONS_REFRESH_S * RT_NS_PER_S);
     parts_open(producer);
 }
 
-// Also runs every PARTITIONS_AGAIN_S seconds, because partitions may be added.
+// Also runs every PARTITIONS_REFRESH_S seconds, because partitions may be added.
 static void partitions_known(struct client_retried_request *retried,
                              const struct client_response *response) {
     struct client_producer *producer = rt_container_of(retried, struct client_producer, retried);
     bool is_first = producer->part_count == 0;
     uint32_t count = 0;
     client_result result = client_partitions_of(response, &count);
-    rt_timer_after(&producer->again, PARTITIONS_AGAIN_S * RT_NS_PER_S);
+    rt_timer_after(&producer->again, PARTITIONS_REFRESH_S * RT_NS_PER_S);
     if (is_first && result) {
         fail(producer, result, response->text);
         return tell(producer);

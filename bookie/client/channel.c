@@ -16,7 +16,7 @@ enum {
     FREE_CALLS_MAX = 4096,
     LOST_MAX = 1000,  // v2 requests that were never answered; above this the connection is closed
     // After this time a bookie that refused a batch read is tried again.
-    BATCH_AGAIN_S = 600,
+    BATCH_REFUSAL_TTL_S = 600,
     BULK_EXTRA_MS = 16000,  // of the timeout: the largest entry at 4 MiB/s
     LOCAL_SIZE = sizeof(PROTO_BK_LOCAL_ADDRESS) + BOOKIE_ADDRESS_SIZE
 };
@@ -326,7 +326,7 @@ static bool fits_v2(const struct bookies_request *request) {
 
 static bool refuses_batches(const struct bookies_peer *peer) {
     uint64_t since_ns = rt_loop_now(peer->bookies->loop) - peer->batch_refused_ns;
-    return peer->batch == BATCH_REFUSED && since_ns < BATCH_AGAIN_S * RT_NS_PER_S;
+    return peer->batch == BATCH_REFUSED && since_ns < BATCH_REFUSAL_TTL_S * RT_NS_PER_S;
 }
 
 static bool is_bulk(const struct bookies_request *request) {

@@ -4,11 +4,12 @@
 #include "bookie/client/ledger_internal.h"
 #include "bookie/client/slow.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // Bookies that were killed stay registered for a while. If no others are left, each successor fails
 // at once, too, and without pauses every ledger would write its metadata hundreds of times a
 // second.
-enum { CHANGES_WITHOUT_PAUSE = 10, PAUSE_MS = 200 };
+enum { CHANGES_WITHOUT_PAUSE = 10 };
 
 static void new_ensemble_get(const struct ledger *ledger, struct rt_bytes *ids) {
     char *const *successors = ledger->changes->successors;
@@ -139,7 +140,7 @@ void ledger_change_start(struct ledger *ledger, const struct ledger_change *chan
     changes->update.done = written;
     if (changes->in_a_row <= CHANGES_WITHOUT_PAUSE) return change_run(ledger);
     ledger_hold(ledger);
-    rt_timer_after(&changes->pause, PAUSE_MS * RT_NS_PER_MS);
+    rt_timer_retry(&changes->pause, RT_RETRY_SHORT);
 }
 
 // SLOW AND SILENT BOOKIES (slow.h) are replaced in the ensembles of ledgers that wait for them.
@@ -171,12 +172,13 @@ static uint64_t slow_slot(const struct ledger *ledger) {
 // A bookie that was killed stays registered for a while, so a successor may fail at once. The slow
 // bookie then gets its slot back, and the pause keeps that from being repeated with every tick.
 static bool may_change(struct ledger *ledger, uint64_t slot) {
-    enum { PAUSE_S = 30 };
+    enum { INTERVAL_MIN_S = 30 };
     struct ledger_client *client = ledger->client;
     struct rt_bytes members[LEDGER_ENSEMBLE_MAX], chosen[LEDGER_ENSEMBLE_MAX];
     struct rt_why why;
     uint64_t now = rt_loop_now(client->loop);
-    if (ledger->changes && now - ledger->changes->started_ns < PAUSE_S * RT_NS_PER_S) return false;
+    if (ledger->changes && now - ledger->changes->started_ns < INTERVAL_MIN_S * RT_NS_PER_S)
+        return false;
     for (unsigned i = 0; i < ledger->shape.ensemble_size; i++)
         members[i] = rt_bytes_of(ledger->ensemble[i]);
     return ledger_place(client, ledger->metadata, &ledger->shape, members, slot, chosen, &why) &&

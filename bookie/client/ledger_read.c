@@ -10,7 +10,7 @@
 #include "runtime/log.h"
 
 enum { READ_ENTRIES_MAX = 4096, READ_AHEAD = 16, BATCH_BYTES_MAX = 5 << 20, REFRESH_MS = 5000 };
-enum { NEAR_AGAIN_S = 30 };  // then an avoided replica in this zone is asked first again
+enum { AVOIDANCE_TTL_S = 30 };  // then an avoided replica in this zone is asked first again
 static_assert(READ_AHEAD == sizeof(((struct ledger_read *)0)->reads) / sizeof(void *), "a ring");
 
 struct entry_request {
@@ -200,7 +200,7 @@ static void search_begin(struct ledger *ledger, struct ledger_search *search, in
         if (bookies_is_near(bookies, bookie)) near |= ledger_slot_bit(slot);
         if (bookies_is_silent(bookies, bookie)) silent |= ledger_slot_bit(slot);
     }
-    if (rt_loop_now(ledger->client->loop) - ledger->avoided_ns > NEAR_AGAIN_S * RT_NS_PER_S)
+    if (rt_loop_now(ledger->client->loop) - ledger->avoided_ns > AVOIDANCE_TTL_S * RT_NS_PER_S)
         ledger->avoided &= ~near;
     ledger_search_init(search, &ledger->shape, entry, ledger->avoided | silent, false);
     search->near = near;

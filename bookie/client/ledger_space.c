@@ -4,8 +4,7 @@
 #include "bookie/client/ledger_internal.h"
 #include "bookie/client/space.h"
 #include "runtime/hash.h"
-
-enum { AGAIN_MS = 60000 };  // until a failed request is repeated
+#include "runtime/backoff.h"
 
 struct ledger_space {
     UT_hash_handle hh;
@@ -44,7 +43,7 @@ static void space_answered(struct bookies_op *op, enum bookies_result result,
     if (!result) space->total_bytes = answer->total_bytes > 0 ? (uint64_t)answer->total_bytes : 0;
     if (result && !client->closed && client->options.weighs_space) {
         client->space_again = true;
-        rt_timer_after(&client->space_due, AGAIN_MS * RT_NS_PER_MS);
+        rt_timer_retry(&client->space_due, RT_RETRY_RARE);
     }
     if (client->closed) space_free(space);
     ledger_client_drop(client);

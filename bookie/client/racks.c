@@ -3,8 +3,7 @@
 #include <string.h>
 
 #include "runtime/log.h"
-
-enum { AGAIN_MS = 5000 };
+#include "runtime/backoff.h"
 
 static void racks_read(struct bookie_racks *racks);
 
@@ -93,7 +92,7 @@ static void racks_were_read(struct meta_record_op *op, rt_err err) {
     if (err == RT_ECANCELED || racks->is_stopped) return;
     // A node that does not exist has no watch, so it is read again after some time.
     if (err || racks->reads_again)
-        rt_timer_after(&racks->again, racks->reads_again ? 0 : AGAIN_MS * RT_NS_PER_MS);
+        rt_timer_backoff(&racks->again, RT_RETRY_LONG, racks->reads_again ? 0 : 1);
     if (err && err != RT_ENOTFOUND) {
         rt_log_warn("bookies", "the racks of bookies cannot be read path=%s err=%s", racks->path,
                     rt_err_name(err));

@@ -13,8 +13,9 @@
 #include "runtime/address.h"
 #include "runtime/hash.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { AGAIN_MS = 1000, LISTS = 2 };
+enum { LISTS = 2 };
 
 static const char *const list_names[LISTS] = {"available", "available/readonly"};
 
@@ -300,7 +301,7 @@ static void read_done(struct bookie_registry *registry) {
     registry->is_scanning = false;
     if (registry->closed) return all_closed(registry);
     if (registry->scans_again) return scan(registry);
-    if (!is_whole) rt_timer_after(&registry->again, AGAIN_MS * RT_NS_PER_MS);
+    if (!is_whole) rt_timer_retry(&registry->again, RT_RETRY_NORMAL);
 }
 
 // OPENING AND CLOSING

@@ -6,10 +6,9 @@
 #include "broker/auth/issuer_load.h"
 #include "runtime/log.h"
 #include "runtime/text/comma_list.h"
+#include "runtime/backoff.h"
 
 enum {
-    RETRY_FIRST_S = 1,
-    RETRY_MAX_S = 30,
     WAIT_MAX_S = 8,    // Clients give up a connection without an answer after 10 s.
     WAITERS_MAX = 256  // on each loop, so that they leave connections to clients with known keys
 };
@@ -39,7 +38,7 @@ struct source {
     struct issuer_load load;
     struct rt_timer next_load;
     uint64_t next_asked_load_ns;  // Before this time a token causes no load.
-    unsigned retry_s;             // It is 0 unless the last load has failed.
+    unsigned failures;            // of loads, in a row
     bool is_loading, was_asked;
     struct rt_why logged;  // It is the failure that was logged last.
 };
@@ -253,10 +252,10 @@ static void failure_note(struct source *source) {
         rt_log_warn("auth", "cannot fetch the keys of an issuer issuer=%s why=\"%s\"",
                     name_of(source), source->load.why.text);
     source->logged = source->load.why;
-    source->retry_s = source->retry_s ? 2 * source->retry_s : RETRY_FIRST_S;
-    if (source->retry_s > RETRY_MAX_S) source->retry_s = RETRY_MAX_S;
-    source->next_asked_load_ns = rt_loop_now(source->load.loop) + RETRY_FIRST_S * RT_NS_PER_S;
-    rt_timer_after(&source->next_load, source->retry_s * RT_NS_PER_S);
+    source->failures++;
+    source->next_asked_load_ns =
+        rt_loop_now(source->load.loop) + RT_RETRY_NORMAL.first_ms * RT_NS_PER_MS;
+    rt_timer_backoff(&source->next_load, RT_RETRY_NORMAL, source->failures);
 }
 
 // The next load comes before the keys expire, whatever the two options say.
@@ -266,12 +265,12 @@ static void success_note(struct source *source, size_t key_count) {
     uint64_t latest_ns = (uint64_t)config->expiration_s * (RT_NS_PER_S / 4 * 3);
     rt_log_info("auth", "fetched the keys of an issuer issuer=%s keys=%zu", name_of(source),
                 key_count);
-    if (source->retry_s) source->next_asked_load_ns = 0;
+    if (source->failures) source->next_asked_load_ns = 0;
     if (source->was_asked)
         source->next_asked_load_ns =
             rt_loop_now(source->load.loop) + config->miss_pause_s * RT_NS_PER_S;
     source->logged.text[0] = '\0';
-    source->retry_s = 0;
+    source->failures = 0;
     rt_timer_after(&source->next_load, refresh_ns < latest_ns ? refresh_ns : latest_ns);
 }
 

@@ -6,8 +6,8 @@
 #include "runtime/log.h"
 #include "runtime/machine.h"
 #include "runtime/utf8.h"
+#include "runtime/backoff.h"
 
-enum { PAUSE_MS = 1000 };  // after an edit has failed
 // Each new origin that a replicated message names costs its replicator a reconnection.
 enum { CLAIMS_MAX = 8, CLAIM_BYTES_MAX = 255 };
 
@@ -88,7 +88,7 @@ static void on_edited(struct broker_table_edit *edit, rt_err err) {
     self->changes = NULL;
     rt_arena_fini(&self->arena);
     if (self->stopped) return rt_defer(self->next.loop, self->stopped);
-    rt_timer_after(&self->next, err || why ? PAUSE_MS * RT_NS_PER_MS : 0);
+    rt_timer_backoff(&self->next, RT_RETRY_NORMAL, err || why ? 1 : 0);
 }
 
 static void edit_begin(struct rt_timer *timer) {

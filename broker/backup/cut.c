@@ -170,13 +170,11 @@ static void turn_take(struct backup_cut *cut) {
 
 // `why` has the reason.
 static void attempt_fail(struct backup_cut *cut) {
-    const struct rt_backoff pauses = {500, 5000};
     if (++cut->failures == ATTEMPTS_MAX)
         return finish(
             cut, rt_why_prefix(&cut->why, RT_ETIMEDOUT, "no cut in %d attempts", ATTEMPTS_MAX));
     rt_log_info("backup", "a cut was given up and is repeated: %s", cut->why.text);
-    call(cut, BACKUP_OFF,
-         rt_backoff_ns(pauses, cut->failures, rt_loop_random(cut->loop)) / RT_NS_PER_MS);
+    call(cut, BACKUP_OFF, rt_retry_ns(cut->loop, RT_RETRY_SHORT, cut->failures + 1) / RT_NS_PER_MS);
     backup_tree_thaw(&cut->tree);
 }
 

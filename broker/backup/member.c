@@ -3,9 +3,10 @@
 #include "bookie/client/cut.h"
 #include "broker/backup/records.h"
 #include "runtime/json/json.h"
+#include "runtime/backoff.h"
 
 // A part stays below the 1 MiB that Apache ZooKeeper accepts.
-enum { PART_ENDS = 30000, RETRY_MS = 1000 };
+enum { PART_ENDS = 30000 };
 
 struct backup_member {
     struct ledger_access *access;
@@ -168,7 +169,7 @@ static void on_followed(struct meta_record_op *op, rt_err err) {
     if (self->closed) return end_if_idle(self);
     call_obey(self, err ? (struct rt_bytes){0} : op->data);
     if (self->reads_again) return call_read(self);
-    if (err && err != RT_ENOTFOUND) rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err && err != RT_ENOTFOUND) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
 }
 
 // Only a follow leaves a watch for a missing record, but its sync would prolong the pause.

@@ -213,7 +213,6 @@ static void job_cut_short(struct backup_worker *worker, rt_err err) {
 // A bookie that restarts is worth a short wait, but one that is gone may have many ledgers.
 // An offload store has repeated its request. It gets more time only if it has worked in this run.
 static void read_failed(struct backup_worker *worker, rt_err err) {
-    const struct rt_backoff pauses = {500, 8000};
     struct backup_upload *self = worker->upload;
     worker->has_doubt |= err != RT_ENOTFOUND && err != RT_ECORRUPT;
     worker->is_busy = backup_reader_fall_back(&worker->reader);
@@ -229,7 +228,7 @@ static void read_failed(struct backup_worker *worker, rt_err err) {
     backup_reader_close(&worker->reader);
     worker->is_open = false;
     worker->due_ns =
-        now_ns(self) + rt_backoff_ns(pauses, worker->failures, rt_loop_random(self->context->loop));
+        now_ns(self) + rt_retry_ns(self->context->loop, RT_RETRY_SHORT, worker->failures + 1);
     pump(self);
 }
 

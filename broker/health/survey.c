@@ -5,8 +5,9 @@
 
 #include "broker/health/findings.h"
 #include "broker/names/topic.h"
+#include "runtime/backoff.h"
 
-enum { ELECTION_MS = 3000, ELECTION_POLL_MS = 100, RETRY_MS = 1000 };
+enum { ELECTION_MS = 3000, ELECTION_POLL_MS = 100 };
 enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };
 
 #define V2 "/admin/v2/"
@@ -211,7 +212,7 @@ static json_t *peers_of(const struct health_survey *self) {
 static void retry_ask(struct health_survey *self) {
     const json_t *peer;
     size_t i = 0;
-    if (self->count) self->pause_ms = RETRY_MS;
+    if (self->count) self->pause_ms = (unsigned)RT_RETRY_NORMAL.first_ms;
     if (self->count) {
         brokers_ask(self);
         question_add(self, &absent, NULL);

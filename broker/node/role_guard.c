@@ -1,8 +1,7 @@
 #include "broker/node/role_guard.h"
 
 #include "broker/standby/role.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 static bool may_write(struct broker_role_guard *guard, const struct standby_role *role) {
     if (guard->epoch >= 0 && standby_role_is_promoted_since(role, guard->epoch)) return false;
@@ -23,7 +22,7 @@ static void on_role(struct meta_client_op *op, rt_err err, const struct proto_zk
     meta_client_set_read_only(guard->access->meta, is_barred);
     ledger_store_suspend(guard->access->store, is_barred);
     ledger_access_release(guard->access);
-    if (is_barred) rt_timer_after(&guard->retry, RETRY_MS * RT_NS_PER_MS);
+    if (is_barred) rt_timer_retry(&guard->retry, RT_RETRY_NORMAL);
 }
 
 static void on_synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {

@@ -1,8 +1,9 @@
 #include "broker/node/scalable_guard.h"
 
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { AGAIN_S = 5, TOPIC_DEPTH = 4 };
+enum { TOPIC_DEPTH = 4 };
 
 static const char root[] = "/topics";
 
@@ -25,7 +26,7 @@ static void search_end(struct broker_scalable_guard *guard, bool repeats) {
     rt_buf_fini(&guard->waiting);
     if (guard->closed) return guard_maybe_closed(guard);
     if (guard->is_over || (!repeats && !guard->has_changed)) return;
-    rt_timer_after(&guard->again, guard->has_changed ? 0 : AGAIN_S * RT_NS_PER_S);
+    rt_timer_backoff(&guard->again, RT_RETRY_LONG, guard->has_changed ? 0 : 1);
 }
 
 static void absence_report(struct broker_scalable_guard *guard, bool has_root) {

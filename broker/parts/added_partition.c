@@ -25,13 +25,14 @@
 #include "broker/topic/unclaimed.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // A property of the log: `END_MS.ZXID` during the grace period (struct grace), then FOR_GOOD.
 #define TAKEN "geminga.subscriptionsTaken"
 #define FOR_GOOD "true"
 
 // The grace period is far longer than the time in which clients give up subscribing.
-enum { RETRY_MS = 1000, GRACE_MS = 10 * 60 * 1000, ARRIVALS_STEP_MS = 250, SKEW_MAX_MS = 5000 };
+enum { GRACE_MS = 10 * 60 * 1000, ARRIVALS_STEP_MS = 250, SKEW_MAX_MS = 5000 };
 enum { PROMPT_MS = 1000 };  // in which a consumer subscribes to all partitions that it knows
 
 enum stage { STAGE_EMPTY, STAGE_GRACE, STAGE_DONE };
@@ -176,7 +177,7 @@ static bool goes_on(struct taking *self, rt_err err) {
                     self->added->stage == STAGE_EMPTY ? "publishing" : "trimming",
                     self->topic->full, rt_err_name(err));
     self->has_failed = true;
-    rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     broker_topic_resume(self->topic);  // releases the entries of producers that have left
     return false;
 }

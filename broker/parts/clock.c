@@ -6,9 +6,9 @@
 #include "broker/topic/entry.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
+#include "runtime/backoff.h"
 
 enum {
-    RETRY_MS = 1000,
     PASSED_MAX = 16  // markers without a time and lost entries, which the search passes
 };
 
@@ -86,7 +86,7 @@ static void read_repeat(struct search *search, rt_err cause) {
                     "delete all messages of the topic with 'geminga admin topics truncate'",
                     topic->full, managed_absence_text(cause));
     search->has_failed = true;
-    rt_timer_after(&search->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&search->retry, RT_RETRY_NORMAL);
     broker_topic_resume(topic);  // releases the entries of producers that have left
 }
 

@@ -10,7 +10,7 @@ enum { ENTRIES_MAX = 10000 };
 // An address may belong to another machine some time after its broker has left.
 #define LIFE_NS (300 * RT_NS_PER_S)
 #define SHARING_NS (60 * RT_NS_PER_S)
-#define DISCOVERY_PAUSE_NS RT_NS_PER_S
+#define DISCOVERY_INTERVAL_NS RT_NS_PER_S
 // A cluster that refuses the discovery is not asked again for so long.
 #define REFUSAL_NS (60 * RT_NS_PER_S)
 
@@ -149,7 +149,7 @@ static void on_discovery_done(struct proxy_discovery *discovery, rt_err err) {
         rt_container_of(discovery, struct proxy_directory, discovery);
     uint64_t now_ns = rt_loop_now(directory->shard->loop);
     directory->is_counting = false;
-    directory->next_discovery_ns = now_ns + DISCOVERY_PAUSE_NS;
+    directory->next_discovery_ns = now_ns + DISCOVERY_INTERVAL_NS;
     if (err == RT_EACCESS) directory->refused_until_ns = now_ns + REFUSAL_NS;
     all_answer(directory, &directory->counted, err ? PROXY_IS_UNKNOWN : PROXY_IS_NO_BROKER);
     discovery_plan(directory);

@@ -3,8 +3,9 @@
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/topic/topic.h"
 #include "runtime/json/json.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 500, ASK_LIMIT_MS = 1000 };
+enum { ASK_LIMIT_MS = 1000 };
 
 // A topic table that closes forgets its watches, so that they may end later.
 struct lookout {
@@ -63,7 +64,7 @@ static void on_read(struct broker_namespace_wait *wait, const struct broker_name
         if (!err || err == RT_ENOTFOUND)
             region_set(watch, space);
         else
-            rt_timer_after(&watch->retry, RETRY_MS * RT_NS_PER_MS);
+            rt_timer_retry(&watch->retry, RT_RETRY_SHORT);
     }
     broker_service_unref(service);
 }

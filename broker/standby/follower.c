@@ -3,7 +3,7 @@
 #include "broker/storage/backup/fields.h"
 #include "runtime/backoff.h"
 
-enum { PAGE_BYTES_MAX = 16 << 20, AGAIN_MS = 100 };
+enum { PAGE_BYTES_MAX = 16 << 20 };
 
 // ONE CUT. An error of the link or of a copy loses no work, so the next cut is asked for. After
 // other errors the follower ends, and the next one begins with a survey.
@@ -11,10 +11,9 @@ enum { PAGE_BYTES_MAX = 16 << 20, AGAIN_MS = 100 };
 static void cut_ask(struct standby_follower *self);
 
 static void cut_give_up(struct standby_follower *self, const char *problem) {
-    const struct rt_backoff pauses = {200, 5000};
     standby_problem_set(self->pair, problem);
-    standby_follower_pause(
-        self, rt_backoff_ns(pauses, ++self->failures, rt_loop_random(self->pair->loop)), cut_ask);
+    standby_follower_pause(self, rt_retry_ns(self->pair->loop, RT_RETRY_SHORT, ++self->failures),
+                           cut_ask);
 }
 
 static void cut_applied(struct standby_follower *self) {
@@ -103,7 +102,8 @@ static void on_page(struct standby_call *call, rt_err err) {
     if (err == RT_EAGAIN) {
         self->failures = 0;
         standby_problem_set(self->pair, "");
-        return standby_follower_pause(self, AGAIN_MS * RT_NS_PER_MS, cut_ask);
+        return standby_follower_pause(self, rt_retry_ns(self->pair->loop, RT_RETRY_FAST, 3),
+                                      cut_ask);
     }
     if (err) return cut_give_up(self, call->why.text);
     if (standby_release_compare(call->greeting.release, self->pair->options.release) > 0)

@@ -6,8 +6,7 @@
 #include "broker/standby/pair_internal.h"
 #include "broker/storage/log/origin.h"
 #include "runtime/log.h"
-
-enum { PAUSE_MS = 1000 };
+#include "runtime/backoff.h"
 
 static struct standby_pair *pair_of(struct meta_record_op *op) {
     return rt_container_of(op, struct standby_pair, membership.op);
@@ -17,7 +16,8 @@ static void step_end(struct standby_pair *pair, rt_err err, const char *path) {
     struct standby_membership *self = &pair->membership;
     if (err && err != RT_ECANCELED) {
         rt_log_warn("standby", "the record %s: %s", path, rt_err_text(err));
-        self->paused_until_ns = rt_loop_now(pair->loop) + PAUSE_MS * RT_NS_PER_MS;
+        self->paused_until_ns =
+            rt_loop_now(pair->loop) + rt_retry_ns(pair->loop, RT_RETRY_NORMAL, 1);
     }
     self->is_busy = false;
     rt_arena_clear(&self->arena);
@@ -116,7 +116,8 @@ static void on_role(struct meta_record_op *op, rt_err err) {
     if (pair->leads && awaits_role(pair)) standby_found(pair);
     if (!pair->leads && awaits_role(pair)) {  // the leader may found an ordinary cluster instead
         self->needs_role = true;
-        self->paused_until_ns = rt_loop_now(pair->loop) + PAUSE_MS * RT_NS_PER_MS;
+        self->paused_until_ns =
+            rt_loop_now(pair->loop) + rt_retry_ns(pair->loop, RT_RETRY_NORMAL, 1);
     }
     step_end(pair, RT_OK, NULL);
 }

@@ -155,10 +155,9 @@ void standby_problem_set(struct standby_pair *pair, const char *text) {
 }
 
 void standby_worker_ended(struct standby_pair *pair, bool has_failed) {
-    const struct rt_backoff pauses = {500, 10000};
     pair->failures = has_failed ? pair->failures + 1 : 0;
     pair->next_worker_ns =
-        rt_loop_now(pair->loop) + rt_backoff_ns(pauses, pair->failures, rt_loop_random(pair->loop));
+        rt_loop_now(pair->loop) + rt_retry_ns(pair->loop, RT_RETRY_SHORT, pair->failures);
     pair->worker = NULL;
     pair->is_worker_ending = false;
     ledger_store_suspend(pair->access.store, pair->closed != NULL);

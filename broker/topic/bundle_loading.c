@@ -4,10 +4,11 @@
 
 #include "broker/topic/topic.h"
 #include "broker/types/topic_loop.h"
+#include "runtime/backoff.h"
 
 // GATHER_MS: a starting broker gets many bundles of a namespace within a moment. After this time it
 // lists the topics of the namespace once for all of them.
-enum { AT_ONCE = 8, PACE_MS = 10, GATHER_MS = 1000, RETRY_MS = 60000 };
+enum { AT_ONCE = 8, PACE_MS = 10, GATHER_MS = 1000 };
 
 // Bundles of a namespace whose topics are being listed or loaded.
 struct bundle_load {
@@ -52,7 +53,7 @@ static void load_end(struct bundle_load *load) {
     rt_arena_clear(&load->arena);
     load->next = 0;
     load->is_listed = load->has_failed = false;
-    load->after_ns = rt_loop_now(topics->loop) + RETRY_MS * RT_NS_PER_MS;
+    load->after_ns = rt_loop_now(topics->loop) + rt_retry_ns(topics->loop, RT_RETRY_RARE, 1);
 }
 
 // LISTING

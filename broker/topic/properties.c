@@ -5,8 +5,7 @@
 #include "broker/topic/topic.h"
 #include "meta/client/records_mount.h"
 #include "runtime/json/json.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 // A partitioned topic that has partitions on this loop.
 struct broker_whole {
@@ -121,7 +120,7 @@ static void on_ended(struct meta_record_op *op, rt_err err) {
     else if (whole->reads_again)
         whole_read(whole);
     else if (err && err != RT_ENOTFOUND)
-        rt_timer_after(&whole->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&whole->retry, RT_RETRY_NORMAL);
     broker_topics_drop(topics);
 }
 

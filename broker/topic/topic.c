@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "broker/records/partitions.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 struct broker_topic *broker_topic_find(struct broker_topics *topics, struct rt_bytes full) {
     struct broker_topic *topic = NULL;
@@ -150,7 +149,7 @@ void broker_topic_retry(struct broker_topic *topic) {
     topic->retry = RT_NEW(struct broker_retry);
     topic->retry->topic = topic;
     rt_timer_init(&topic->retry->timer, topic->loop, retry_fire, "broker.retry");
-    rt_timer_after(&topic->retry->timer, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&topic->retry->timer, RT_RETRY_NORMAL);
 }
 
 struct broker_subscription *broker_topic_subscription(struct broker_topic *topic,

@@ -11,8 +11,7 @@
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 struct reading {
     struct meta_record_op op;
@@ -177,7 +176,7 @@ static void retry_fire(struct rt_timer *timer) {
 static void read_failed(struct reading *reading, rt_err err) {
     struct broker_topic *topic = reading->topic;
     void (*done)(struct broker_topic * topic, rt_err err) = reading->done;
-    if (!done) return rt_timer_after(&reading->retry, RETRY_MS * RT_NS_PER_MS);
+    if (!done) return rt_timer_retry(&reading->retry, RT_RETRY_NORMAL);
     rt_free(reading);
     done(topic, err);
 }

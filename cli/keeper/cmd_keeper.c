@@ -16,7 +16,7 @@
 
 static const char command_name[] = "keeper";
 
-enum { WAITING_MS = 1000, ACTIVE_MS = 100, PAUSE_MAX_S = 60 };  // between two rounds
+enum { WAITING_MS = 1000, ACTIVE_MS = 100, INTERVAL_MAX_S = 60 };  // between two rounds
 
 #define TEXT(key, field, standard, text)                                                         \
     {                                                                                            \
@@ -169,7 +169,7 @@ static void rounds_run(struct process *p) {
         enum keeper_progress bookies = tier_round(&p->bookies);
         uint64_t pause_ns = rt_loop_clock(loop) - since_ns;
         uint64_t least_ns = pauses_ms[metadata > bookies ? metadata : bookies] * RT_NS_PER_MS;
-        if (pause_ns > PAUSE_MAX_S * RT_NS_PER_S) pause_ns = PAUSE_MAX_S * RT_NS_PER_S;
+        if (pause_ns > INTERVAL_MAX_S * RT_NS_PER_S) pause_ns = INTERVAL_MAX_S * RT_NS_PER_S;
         pause_now(p, pause_ns > least_ns ? pause_ns : least_ns);
     }
 }

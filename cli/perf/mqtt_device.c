@@ -1,7 +1,8 @@
 // One connection of `geminga perf mqtt`: it connects, subscribes, pings and acknowledges.
 #include "cli/perf/mqtt_run.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 100, LEAVE_S = 5, OUTPUT_HIGH_BYTES = 32 << 10, SUBSCRIBE_ID = 1 };
+enum { LEAVE_S = 5, OUTPUT_HIGH_BYTES = 32 << 10, SUBSCRIBE_ID = 1 };
 
 static struct perf_mqtt_device *device_of(struct rt_conn *conn) {
     return rt_container_of(conn, struct perf_mqtt_device, conn);
@@ -183,8 +184,7 @@ static void on_drained(struct rt_conn *conn) {
 static void on_closed(struct rt_conn *conn, rt_err why) {
     struct perf_mqtt_device *device = device_of(conn);
     device->has_conn = false;
-    if (device->state == PERF_MQTT_PAUSING)
-        return rt_timer_after(&device->timer, RETRY_MS * RT_NS_PER_MS);
+    if (device->state == PERF_MQTT_PAUSING) return rt_timer_retry(&device->timer, RT_RETRY_SHORT);
     if (device->state != PERF_MQTT_LEAVING)
         fail(device,
              device->state == PERF_MQTT_CONNECTING ? "could not connect" : "lost its connection",

@@ -8,8 +8,9 @@
 #include "runtime/address.h"
 #include "runtime/http/http_gate.h"
 #include "runtime/http/metrics_http.h"
+#include "runtime/backoff.h"
 
-enum { MEASURE_MS = 250, RECONNECT_MAX_MS = 1000, NAMESPACE_SIZE_MAX = 500 };
+enum { MEASURE_MS = 250, NAMESPACE_SIZE_MAX = 500 };
 
 static const char command_name[] = "perf canary";
 
@@ -207,9 +208,10 @@ static const char *config_objection(const struct canary_config *config) {
 static int run_canary(const struct cli_call *call) {
     struct canary_config config = {0};
     struct process self = {
-        .canary = {.run = {.start = on_start, .stop = on_stop, .backoff_max_ms = RECONNECT_MAX_MS},
-                   .config = &config,
-                   .released = on_released}};
+        .canary = {
+            .run = {.start = on_start, .stop = on_stop, .backoff_max_ms = RT_RETRY_CONNECT.max_ms},
+            .config = &config,
+            .released = on_released}};
     int status = pulsar_config_load(call, command_name, shorts, sizeof(shorts) / sizeof(shorts[0]),
                                     &config, NULL, NULL);
     if (status) return status;

@@ -6,8 +6,9 @@
 #include "cli/shared/pulsar_run.h"
 #include "cli/shared/standby_key.h"
 #include "runtime/digest/password_hash.h"
+#include "runtime/backoff.h"
 
-enum { PAUSE_MS = 100, STATUS_SILENCE_MS = 10000, ELECTION_MS = 5000 };
+enum { STATUS_SILENCE_MS = 10000, ELECTION_MS = 5000 };
 enum { ANSWER_SIZE_MAX = 256 << 20 };  // an export reads entries of the largest size
 
 int pair_key_load(struct region_run *run) {
@@ -106,5 +107,5 @@ uint64_t pair_now_ms(const struct region_run *run) {
 }
 
 void pair_pause(const struct region_run *run) {
-    cli_pause_now(run->session.machine, PAUSE_MS);
+    cli_pause_now(run->session.machine, RT_RETRY_SHORT.first_ms);
 }

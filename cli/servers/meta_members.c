@@ -10,8 +10,9 @@
 #include "cli/shared/http_fetch.h"
 #include "cli/shared/pause.h"
 #include "runtime/real/real.h"
+#include "runtime/backoff.h"
 
-enum { PAUSE_MS = 200, STEP_SIZE = 300, REFUSED = 3 };
+enum { STEP_SIZE = 300, REFUSED = 3 };
 
 struct change {
     const struct meta_question *question;
@@ -102,7 +103,7 @@ int meta_members_change(const struct meta_question *question) {
     uint64_t end_ns = rt_loop_clock(loop) + question->timeout_s * RT_NS_PER_S;
     int status = ask_once(&change);
     while (status < 0 && rt_loop_clock(loop) < end_ns) {
-        cli_pause_now(change.machine, PAUSE_MS);
+        cli_pause_now(change.machine, RT_RETRY_SHORT.first_ms);
         status = ask_once(&change);
     }
     rt_real_close(change.machine);

@@ -12,7 +12,7 @@
 #include "runtime/text_file.h"
 #include "runtime/tls/tls_failure.h"
 
-enum { TROUBLE_POLL_MS = 100, TROUBLE_S = 2, TROUBLE_AGAIN_S = 10 };
+enum { TROUBLE_POLL_MS = 100, TROUBLE_S = 2, TROUBLE_INTERVAL_S = 10 };
 
 void pulsar_complain(const char *command, const char *format, ...) {
     char text[5 << 10];  // more than a broker gives as a reason
@@ -304,7 +304,7 @@ static void trouble_watch(struct rt_timer *timer) {
     if (trouble[0] && now_ns >= run->complains_at_ns) {
         pulsar_complain(run->command, "not connected yet, trying again: %s",
                         is_lasting ? why.text : trouble);
-        run->complains_at_ns = now_ns + TROUBLE_AGAIN_S * RT_NS_PER_S;
+        run->complains_at_ns = now_ns + TROUBLE_INTERVAL_S * RT_NS_PER_S;
     }
     if (!trouble[0]) run->complains_at_ns = now_ns + TROUBLE_S * RT_NS_PER_S;
     rt_timer_after(timer, TROUBLE_POLL_MS * RT_NS_PER_MS);

@@ -10,11 +10,10 @@
 
 #include "meta/client/client_internal.h"
 #include "proto/zookeeper/zookeeper_limit.h"
+#include "runtime/backoff.h"
 
 enum {
     PING_MS_MAX = 10000,
-    BACKOFF_MS_MIN = 50,
-    BACKOFF_MS_MAX = 1000,
     CLOSE_MS_MAX = 2000,  // to wait for the reply to closeSession
     GOOD_MS = 1000,       // a connection that lasted this long is replaced without a delay
     PREFIX_SIZE = 4,      // the length in front of each frame
@@ -105,10 +104,7 @@ void meta_client_dial_after(struct meta_client *client, uint64_t delay_ns) {
 static uint64_t dial_delay_ns(struct meta_client *client) {
     uint64_t rounds = client->attempts / client->servers.count;
     if (client->attempts % client->servers.count != 0 || rounds == 0) return 0;
-    uint64_t limit_ms = BACKOFF_MS_MAX;
-    if (rounds <= 5) limit_ms = (uint64_t)BACKOFF_MS_MIN << (rounds - 1);
-    if (limit_ms > BACKOFF_MS_MAX) limit_ms = BACKOFF_MS_MAX;
-    return rt_random_between(rt_loop_random(client->loop), limit_ms / 2, limit_ms) * RT_NS_PER_MS;
+    return rt_retry_ns(client->loop, RT_RETRY_CONNECT, (unsigned)rounds);
 }
 
 // THE HANDSHAKE

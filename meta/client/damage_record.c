@@ -3,8 +3,9 @@
 #include <stdio.h>
 
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { PATH_SIZE = 512, AGAIN_MS = 1000, NO_RECORD = -1 };
+enum { PATH_SIZE = 512, NO_RECORD = -1 };
 
 static struct rt_bytes path_of(const struct meta_damage_sender *sender, const char *below,
                                char path[PATH_SIZE]) {
@@ -16,7 +17,7 @@ static struct rt_bytes path_of(const struct meta_damage_sender *sender, const ch
 static void attempt_end(struct meta_damage_sender *sender) {
     sender->is_busy = false;
     if (sender->log && sender->sent_version < rt_damage_log_version(sender->log))
-        rt_timer_after(&sender->again, AGAIN_MS * RT_NS_PER_MS);
+        rt_timer_retry(&sender->again, RT_RETRY_NORMAL);
 }
 
 static void attempt_fail(struct meta_damage_sender *sender, rt_err err) {

@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { TEXT_SIZE = 512, NAME_SIZE = 96, AGAIN_S = 5 };
+enum { TEXT_SIZE = 512, NAME_SIZE = 96 };
 
 #define STATE_PATH RT_BYTES_LITERAL("/pulsar/migration-coordinator/migration")
 static const char participants[] = "/pulsar/migration-coordinator/participants";
@@ -80,7 +81,7 @@ static void failed(struct meta_migration *migration, const char *what, rt_err er
     if (err == RT_EACCESS)
         know(migration);
     else
-        rt_timer_after(&migration->again, AGAIN_S * RT_NS_PER_S);
+        rt_timer_retry(&migration->again, RT_RETRY_LONG);
 }
 
 static void join(struct meta_migration *migration);

@@ -5,10 +5,10 @@
 
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
-    SCAN_FETCHES_MAX = 1024,  // at 100 ms for a round trip, a scan reads 10,000 records a second
-    RETRY_S = 5
+    SCAN_FETCHES_MAX = 1024  // at 100 ms for a round trip, a scan reads 10,000 records a second
 };
 
 // NODES
@@ -109,7 +109,7 @@ static void scan_abandon(struct mirror_copy *copy, struct rt_bytes path, rt_err 
     rt_log_error(copy->options.name, "records cannot be copied; trying again path=%.*s err=%s",
                  (int)path.size, (const char *)path.data, rt_err_name(err));
     copy->is_scanning = copy->is_scanned = false;
-    rt_timer_after(&copy->retry, RETRY_S * RT_NS_PER_S);
+    rt_timer_retry(&copy->retry, RT_RETRY_LONG);
 }
 
 static void scan_enqueue(struct mirror_copy *copy, struct mirror_node *node) {

@@ -10,8 +10,8 @@
 
 enum {
     FIRST_REPORT_MS = 3000,
-    PAUSE_MS_MIN = 10000,  // between log lines; doubles up to PAUSE_MS_MAX
-    PAUSE_MS_MAX = 60000,
+    INTERVAL_MIN_MS = 10000,  // between log lines; doubles up to INTERVAL_MAX_MS
+    INTERVAL_MAX_MS = 60000,
     UNHEARD_MS_MAX = 5000  // a server without a reply for this long counts as unreachable
 };
 
@@ -29,8 +29,8 @@ static void report(struct rt_timer *timer) {
                 (rt_loop_now(client->loop) - outage->since_ns) / RT_NS_PER_S,
                 rt_err_name(outage->err), outage->reason);
     rt_buf_fini(&servers);
-    uint64_t pause_ms = PAUSE_MS_MAX;
-    if (outage->reports < 3) pause_ms = (uint64_t)PAUSE_MS_MIN << outage->reports;
+    uint64_t pause_ms = INTERVAL_MAX_MS;
+    if (outage->reports < 3) pause_ms = (uint64_t)INTERVAL_MIN_MS << outage->reports;
     outage->reports++;
     rt_timer_after(timer, pause_ms * RT_NS_PER_MS);
 }

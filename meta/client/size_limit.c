@@ -9,8 +9,8 @@ enum {
     // A server that restarts again and again must not look like one with a tiny limit.
     SUSPECT_SIZE_MIN = 512 << 10,
     STRIKES_MAX = 3,
-    PAUSE_S_MIN = 60,
-    PAUSE_S_MAX = 24 * 3600
+    TTL_MIN_S = 60,
+    TTL_MAX_S = 24 * 3600
 };
 
 static size_t smaller(size_t a, size_t b) {
@@ -68,8 +68,8 @@ static void limit_infer(struct meta_client *client) {
     limit->inferred = below(limit->suspect);
     if (limit->accepted > limit->inferred && limit->accepted < limit->suspect)
         limit->inferred = limit->accepted;
-    limit->pause_ns = limit->pause_ns ? 2 * limit->pause_ns : PAUSE_S_MIN * RT_NS_PER_S;
-    if (limit->pause_ns > PAUSE_S_MAX * RT_NS_PER_S) limit->pause_ns = PAUSE_S_MAX * RT_NS_PER_S;
+    limit->pause_ns = limit->pause_ns ? 2 * limit->pause_ns : TTL_MIN_S * RT_NS_PER_S;
+    if (limit->pause_ns > TTL_MAX_S * RT_NS_PER_S) limit->pause_ns = TTL_MAX_S * RT_NS_PER_S;
     limit->inferred_until_ns = rt_loop_now(client->loop) + limit->pause_ns;
     rt_log_error("meta-client",
                  "the server closes every connection on a large request; is its jute.maxbuffer "

@@ -9,8 +9,9 @@
 #include "runtime/log.h"
 #include "runtime/small_file.h"
 #include "runtime/work.h"
+#include "runtime/backoff.h"
 
-enum { PATH_SIZE = 1024, RETRY_MS = 5000, REPEAT_MS = 3600 * 1000 };
+enum { PATH_SIZE = 1024, REPEAT_MS = 3600 * 1000 };
 
 struct rt_damage_log {
     struct rt_machine *machine;
@@ -132,7 +133,7 @@ static void save_done(struct rt_work *work) {
     if (log->save_err) {
         rt_log_warn("damage", "cannot store damage reports on the disk dir=%s err=%s",
                     log->directory, rt_err_name(log->save_err));
-        rt_timer_after(&log->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&log->retry, RT_RETRY_LONG);
     }
     advance(log);
 }

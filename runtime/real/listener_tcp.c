@@ -13,8 +13,9 @@
 #include "runtime/real/poller.h"
 #include "runtime/real/socket_file.h"
 #include "runtime/real/stream_tcp.h"
+#include "runtime/backoff.h"
 
-enum { ACCEPTS_MAX = 16, RETRY_MS = 100 };
+enum { ACCEPTS_MAX = 16 };
 
 struct tcp_door {
     struct rt_listener *listener;
@@ -92,7 +93,7 @@ static void accept_failed(struct tcp_door *door, int code) {
     if (code == EAGAIN) return;
     if (is_passing(code)) return more_later(door);
     rt_listener_failed(door->listener, real_tcp_err(code));
-    rt_timer_after(&door->listener->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&door->listener->retry, RT_RETRY_SHORT);
 }
 
 static void accept_all(struct tcp_door *door) {

@@ -7,7 +7,13 @@
 
 // After the last search that found ledgers, a second one follows for ledgers that were created
 // while the bookie became read-only. Then only rare searches follow.
-enum { TICK_MS = 1000, AGAIN_MS = 5000, AGAIN_FACTOR = 5, CLEAN_MS = 20000, RARE_MS = 3600000 };
+enum {
+    TICK_MS = 1000,
+    INTERVAL_MIN_MS = 5000,
+    INTERVAL_FACTOR = 5,
+    CLEAN_MS = 20000,
+    RARE_MS = 3600000
+};
 
 static struct rt_bytes path_print(struct drain_check *check, const char *name) {
     rt_buf_clear(&check->path);
@@ -44,8 +50,8 @@ static void search_end(struct drain_check *check, uint64_t pause_ns) {
 
 static void all_marked(struct mark_pool *pool) {
     struct drain_check *check = rt_container_of(pool, struct drain_check, marks);
-    uint64_t pause_ns = check->took_ns * AGAIN_FACTOR;
-    if (pause_ns < AGAIN_MS * RT_NS_PER_MS) pause_ns = AGAIN_MS * RT_NS_PER_MS;
+    uint64_t pause_ns = check->took_ns * INTERVAL_FACTOR;
+    if (pause_ns < INTERVAL_MIN_MS * RT_NS_PER_MS) pause_ns = INTERVAL_MIN_MS * RT_NS_PER_MS;
     check->clean = check->left ? 0 : check->clean + 1;
     if (check->clean) pause_ns = (check->clean > 1 ? RARE_MS : CLEAN_MS) * RT_NS_PER_MS;
     check->stats.checks++;
@@ -102,7 +108,7 @@ static void search(struct drain_check *check) {
 static void locked(struct meta_record_op *op, rt_err err) {
     struct drain_check *check = rt_container_of(op, struct drain_check, lock);
     check->has_lock = !err;
-    if (!may_continue(check)) return search_end(check, AGAIN_MS * RT_NS_PER_MS);
+    if (!may_continue(check)) return search_end(check, INTERVAL_MIN_MS * RT_NS_PER_MS);
     search(check);
 }
 

@@ -5,8 +5,9 @@
 
 #include "proto/bookkeeper/underreplication.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { AGAIN_MS = 1000, SEQUENCE_DIGITS = 10 };
+enum { SEQUENCE_DIGITS = 10 };
 
 static void vote(struct election *election);
 static void check(struct election *election);
@@ -42,7 +43,7 @@ static bool step_end(struct election *election) {
 }
 
 static void again_later(struct election *election) {
-    rt_timer_after(&election->again, AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_retry(&election->again, RT_RETRY_NORMAL);
 }
 
 // VOTING

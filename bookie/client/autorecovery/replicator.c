@@ -7,6 +7,7 @@
 
 #include "runtime/hash.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum { SOON_MS = 200, DUE_MAX = 1024, JOBS_MAX = 1 << 17, FAILED_MAX_MS = 300000 };
 
@@ -99,10 +100,8 @@ static void worker_free(struct worker *worker) {
     maybe_closed(replicator);
 }
 
-static uint64_t failed_pause_ms(const struct replicator *replicator, const struct job *job) {
-    uint64_t most_ms = replicator->options.failed_max_ms, pause_ms = replicator->options.failed_ms;
-    for (unsigned i = 1; i < job->failures && pause_ms < most_ms; i++) pause_ms *= 2;
-    return pause_ms < most_ms ? pause_ms : most_ms;
+static struct rt_backoff failure_backoff(const struct replicator *replicator) {
+    return (struct rt_backoff){replicator->options.failed_ms, replicator->options.failed_max_ms};
 }
 
 static void unlocked(struct meta_record_op *op, rt_err err) {
@@ -116,7 +115,7 @@ static void unlocked(struct meta_record_op *op, rt_err err) {
         job_make_due(job);
     } else {
         job->has_failed = true;
-        rt_timer_after(&job->timer, failed_pause_ms(worker->replicator, job) * RT_NS_PER_MS);
+        rt_timer_backoff(&job->timer, failure_backoff(worker->replicator), job->failures);
     }
     worker_free(worker);
 }

@@ -10,8 +10,9 @@
 #include "bookie/server/integrity/loss_report.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { TOGETHER = 64, PATH_SIZE = 512, AGAIN_MS = 1000 };
+enum { TOGETHER = 64, PATH_SIZE = 512 };
 
 struct loss_check_item {
     struct bookie_loss_check *loss_check;
@@ -273,7 +274,7 @@ static void begin(struct rt_timer *timer) {
 static void begin_again(struct bookie_loss_check *loss_check) {
     if (loss_check->is_asking || loss_check->pending > 0) return;
     loss_check->is_running = false;
-    rt_timer_after(&loss_check->again, AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_retry(&loss_check->again, RT_RETRY_NORMAL);
 }
 
 static void go_on(struct bookie_loss_check *loss_check) {

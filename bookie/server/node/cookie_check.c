@@ -6,8 +6,9 @@
 #include "bookie/server/node/epoch.h"
 #include "bookie/server/upkeep/metadata.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { PATH_SIZE = 1024, CLUSTER_AGAIN_MS = 1000 };
+enum { PATH_SIZE = 1024 };
 
 // Each step sends one request and chooses the next step from the reply. After a lost connection the
 // check starts again from the first step; all steps can be repeated.
@@ -94,7 +95,7 @@ static bool is_no_answer(struct bookie_cookie_check *cookie_check, rt_err err) {
     if (!err || err == RT_EREFUSED) return false;
     cookie_check->step = STEP_IDLE;
     if (err == RT_ERESET)
-        rt_timer_after(&cookie_check->again, 100 * RT_NS_PER_MS);
+        rt_timer_retry(&cookie_check->again, RT_RETRY_SHORT);
     else
         finish(cookie_check, rt_why_set(&cookie_check->why, err, "metadata at %s: %s",
                                         cookie_check->config->servers, rt_err_text(err)));
@@ -116,7 +117,7 @@ static void cluster_await(struct bookie_cookie_check *cookie_check) {
             "waiting until the cluster is initialised with 'geminga init' servers=%s root=%s",
             cookie_check->config->servers, cookie_check->config->root);
     cookie_check->has_missed_cluster = true;
-    rt_timer_after(&cookie_check->again, CLUSTER_AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_retry(&cookie_check->again, RT_RETRY_NORMAL);
 }
 
 // THE STEPS, last one first
@@ -225,7 +226,7 @@ static void available_done(struct meta_client_op *op, rt_err err,
     if (cookie_check->has_seen_available) return step_run(cookie_check, STEP_COOKIE);
     cookie_check->has_seen_available = true;
     cookie_check->step = STEP_IDLE;
-    rt_timer_after(&cookie_check->again, CLUSTER_AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_retry(&cookie_check->again, RT_RETRY_NORMAL);
 }
 
 // The cluster has no instance id. If it has cookies, it is an old cluster, whose cookies have no

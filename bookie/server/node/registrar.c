@@ -8,8 +8,9 @@
 #include "bookie/server/node/sessions.h"
 #include "runtime/log.h"
 #include "runtime/work.h"
+#include "runtime/backoff.h"
 
-enum { PATH_SIZE = 1024, AGAIN_MS = 1000 };
+enum { PATH_SIZE = 1024 };
 
 // The steps of a registration. If the connection is lost, the registration starts again later.
 enum step {
@@ -96,7 +97,7 @@ static void again_fire(struct rt_timer *timer) {
 
 static void retry_later(struct bookie_registrar *registrar) {
     registrar->step = STEP_IDLE;
-    if (!registrar->closed) rt_timer_after(&registrar->again, AGAIN_MS * RT_NS_PER_MS);
+    if (!registrar->closed) rt_timer_retry(&registrar->again, RT_RETRY_NORMAL);
 }
 
 // Returns true if the server has replied.
@@ -170,7 +171,7 @@ static void owner_done(struct meta_client_op *op, rt_err err, const struct proto
         return step_run(registrar, STEP_EVICT);
     uint64_t now = rt_loop_now(registrar->loop);
     if (!registrar->taken_ns) registrar->taken_ns = now;
-    uint64_t limit_ms = 2 * registrar->timeout_ms + 10 * AGAIN_MS;
+    uint64_t limit_ms = 2 * registrar->timeout_ms + 10 * RT_RETRY_NORMAL.first_ms;
     if (now - registrar->taken_ns > limit_ms * RT_NS_PER_MS) {
         registrar->step = STEP_IDLE;
         return fail(registrar, RT_EEXIST, "another bookie is registered with this id");

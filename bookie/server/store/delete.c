@@ -6,10 +6,9 @@
 
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
+#include "runtime/backoff.h"
 
 enum { TOGETHER_MAX = 128 };
-
-#define SPACE_RETRY_NS (1 * RT_NS_PER_S)
 
 struct dead_bytes {
     uint64_t file, bytes;
@@ -145,7 +144,7 @@ static void deletion_end(struct bookie_deletion *deletion, rt_err err) {
 static void batch_written(struct rt_kv_op *kv_op, rt_err err) {
     struct bookie_deletion *deletion = rt_container_of(kv_op, struct bookie_deletion, kv_op);
     if (err == RT_ENOSPACE && !deletion->store->closed) {
-        rt_timer_after(&deletion->retry, SPACE_RETRY_NS);
+        rt_timer_retry(&deletion->retry, RT_RETRY_NORMAL);
         return;
     }
     if (err) bookie_store_fail(deletion->store, err, "deleting ledgers from the index");

@@ -6,8 +6,7 @@
 
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
-
-#define RETRY_NS (5 * RT_NS_PER_S)
+#include "runtime/backoff.h"
 
 struct bookie_direct_creation {
     struct bookie_store *store;
@@ -63,7 +62,8 @@ static void creation_end(struct bookie_direct_creation *creation, rt_err err) {
     if (err) {
         rt_log_warn("store", "no file for direct writes, entries go to the journal dir=%s err=%s",
                     store->dirs[creation->record.dir].given, rt_err_name(err));
-        store->direct.retry_ns = rt_loop_now(store->loop) + RETRY_NS;
+        store->direct.retry_ns =
+            rt_loop_now(store->loop) + rt_retry_ns(store->loop, RT_RETRY_LONG, 1);
     }
     if (creation->handle) bookie_handle_close_later(store, creation->handle);
     if (creation->batch) rt_kv_batch_free(creation->batch);
@@ -183,7 +183,7 @@ void bookie_direct_file_fail(struct bookie_store *store, const struct bookie_dir
                 store->dirs[file->dir].given, rt_err_name(err));
     file->is_ended = file->has_rest = true;
     file->failed_half = batch->half;
-    store->direct.retry_ns = rt_loop_now(store->loop) + RETRY_NS;
+    store->direct.retry_ns = rt_loop_now(store->loop) + rt_retry_ns(store->loop, RT_RETRY_LONG, 1);
 }
 
 void bookie_direct_files_end(struct bookie_store *store) {

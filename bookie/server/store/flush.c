@@ -5,10 +5,10 @@
 
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
+#include "runtime/backoff.h"
 
-#define PAUSE_MAX_NS (50 * RT_NS_PER_MS)
+#define THROTTLE_MAX_NS (50 * RT_NS_PER_MS)
 #define OVERDRAFT_NS (100 * RT_NS_PER_MS)
-#define SPACE_RETRY_NS (1 * RT_NS_PER_S)
 
 enum { DEAD_FILE_MIN = 1 << 20 };  // bytes; dead data in smaller files is tolerated
 enum { CHUNK_MAX = 4 * BOOKIE_CHUNK, HALF_CHUNKS_MIN = 4 };
@@ -75,7 +75,7 @@ static uint64_t pause_ns(struct bookie_flush *flush) {
 
 // Returns false if there is nothing to wait for.
 static bool pause_for(struct bookie_flush *flush, uint64_t ns) {
-    if (ns) rt_timer_after(&flush->pause, ns < PAUSE_MAX_NS ? ns : PAUSE_MAX_NS);
+    if (ns) rt_timer_after(&flush->pause, ns < THROTTLE_MAX_NS ? ns : THROTTLE_MAX_NS);
     return ns;
 }
 
@@ -136,7 +136,7 @@ void bookie_flush_step_start(struct bookie_flush *flush) {
     case BOOKIE_FLUSH_SYNC: rt_file_sync(&flush->file_op, flush->appender.file, on_file); return;
     case BOOKIE_FLUSH_WAIT:
     case BOOKIE_FLUSH_HELD:
-        rt_timer_after(&flush->pause, SPACE_RETRY_NS);
+        rt_timer_retry(&flush->pause, RT_RETRY_NORMAL);
         starved_report(store, true);
         bookie_store_maybe_close(store);
         return;

@@ -6,7 +6,7 @@
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
 
-#define PAUSE_MIN_NS (10 * RT_NS_PER_MS)
+#define THROTTLE_MIN_NS (10 * RT_NS_PER_MS)
 #define STEP_NS (2 * RT_NS_PER_MS)  // While adds arrive, a step should take about this long.
 
 enum {
@@ -79,7 +79,7 @@ static void step_ran(struct rt_work *work) {
         uint64_t pause_ns = PAUSE_FACTOR * took_ns;
         short_step_adapt(removal, took_ns);
         if (wait_ns > pause_ns && !is_urgent(removal)) pause_ns = wait_ns;
-        rt_timer_after(&removal->pause, pause_ns > PAUSE_MIN_NS ? pause_ns : PAUSE_MIN_NS);
+        rt_timer_after(&removal->pause, pause_ns > THROTTLE_MIN_NS ? pause_ns : THROTTLE_MIN_NS);
         return;
     }
     bookie_file_free(removal->file);

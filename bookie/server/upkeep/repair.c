@@ -6,9 +6,9 @@
 
 #include "bookie/server/upkeep/scrub.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { PIECE = 16384, FIRST_MS = 500, AGAIN_MS_MIN = 2000, AGAIN_MS_MAX = 60000 };
-enum { UNSURE_MS_MIN = 250, UNSURE_MS_MAX = 4000 };
+enum { PIECE = 16384, FIRST_MS = 500 };
 
 static void go_on(struct bookie_repair *repair);
 
@@ -334,14 +334,14 @@ static bool catch_up_start(struct bookie_repair *repair) {
         return true;
     }
     if (repair->unsure_count && !rt_timer_is_armed(&repair->unsure_due))
-        rt_timer_after(&repair->unsure_due, repair->unsure_again_ms * RT_NS_PER_MS);
+        rt_timer_backoff(&repair->unsure_due, RT_RETRY_SHORT, repair->unsure_rounds + 1);
     return false;
 }
 
 static void on_unsure_due(struct rt_timer *timer) {
     struct bookie_repair *repair = rt_container_of(timer, struct bookie_repair, unsure_due);
     repair->unsure_next = 0;
-    if (repair->unsure_again_ms < UNSURE_MS_MAX) repair->unsure_again_ms *= 2;
+    repair->unsure_rounds++;
     go_on(repair);
 }
 
@@ -358,11 +358,9 @@ static void go_on(struct bookie_repair *repair) {
         else
             ledger_next(repair);
     } else if ((repair->in_doubt || damage_count(repair) > 0) && !rt_timer_is_armed(&repair->due)) {
-        repair->again_ms = repair->again_ms ? 2 * repair->again_ms : AGAIN_MS_MIN;
-        if (repair->again_ms > AGAIN_MS_MAX) repair->again_ms = AGAIN_MS_MAX;
-        rt_timer_after(&repair->due, repair->again_ms * RT_NS_PER_MS);
+        rt_timer_backoff(&repair->due, RT_RETRY_NORMAL, ++repair->failed_rounds);
     } else if (!rt_timer_is_armed(&repair->due)) {
-        repair->again_ms = 0;
+        repair->failed_rounds = 0;
     }
 }
 
@@ -382,8 +380,8 @@ void bookie_repair_start(struct bookie_repair *repair) {
     rt_timer_init(&repair->unsure_due, repair->loop, on_unsure_due, "upkeep.catch_up");
     (void)bookie_ledgers_unsure(repair->options->store, &repair->unsure_count);
     repair->unsure_next = repair->unsure_count;
-    repair->unsure_again_ms = UNSURE_MS_MIN;
-    if (repair->unsure_count) rt_timer_after(&repair->unsure_due, UNSURE_MS_MIN * RT_NS_PER_MS);
+    repair->unsure_rounds = 0;
+    if (repair->unsure_count) rt_timer_retry(&repair->unsure_due, RT_RETRY_SHORT);
 }
 
 void bookie_repair_accept_loss(struct bookie_repair *repair) {

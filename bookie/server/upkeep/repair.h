@@ -27,7 +27,7 @@ struct bookie_repair {
     void (*mended)(struct bookie_repair *repair, const struct bookie_damage *damage);
     bool is_busy, is_stopped, in_doubt;
     struct rt_timer due;
-    uint64_t again_ms;  // the last pause
+    unsigned failed_rounds;  // in a row
     struct bookie_repair_request repair_request;
     bool has_repair_request;
     struct bookie_flush_op flush;
@@ -44,7 +44,7 @@ struct bookie_repair {
     struct bookie_ledger *ledger;  // held while the repairer works on it
     // Rounds over the unsure ledgers of the store.
     struct rt_timer unsure_due;
-    uint64_t unsure_again_ms;
+    unsigned unsure_rounds;
     size_t unsure_next, unsure_count;  // count: the ledgers that are still unsure
     // Since the start of the bookie.
     uint64_t mended_ranges, lost_ranges, checked_ledgers, entries, bytes;

@@ -7,8 +7,9 @@
 #include <stdio.h>
 
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { PIECE = 16384, PATH_SIZE = 512, AGAIN_MS = 1000 };
+enum { PIECE = 16384, PATH_SIZE = 512 };
 
 static void group_next(struct bookie_replicas *replicas);
 static void item_next(struct bookie_replicas *replicas);
@@ -49,7 +50,7 @@ static void unlocked(struct meta_client_op *op, rt_err err, const struct proto_z
     (void)reply;
     if (replicas->metadata.is_over) return;
     if (err && err != RT_EREFUSED) {
-        rt_timer_after(&replicas->again, AGAIN_MS * RT_NS_PER_MS);
+        rt_timer_retry(&replicas->again, RT_RETRY_NORMAL);
         return;
     }
     if (replicas->err) return finish(replicas, replicas->err);

@@ -10,9 +10,9 @@
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/json/json.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
-    RETRY_S = 5,
     // Buckets of an ended namespace are deleted when they have been seen for so long. A copy of a
     // shared configuration store may lack a new namespace for a moment.
     SWEEP_AFTER_S = 600
@@ -113,8 +113,7 @@ static bool failure_note(struct reading *reading, rt_err err) {
         has_failed && !is_unreadable(err) &&
         (reading->node == self->root || reading->node->level == LEVEL_OF_ENDS);
     self->behind_count += reading->node->is_behind;
-    if (has_failed && !rt_timer_is_armed(&self->retry))
-        rt_timer_after(&self->retry, RETRY_S * RT_NS_PER_S);
+    if (has_failed && !rt_timer_is_armed(&self->retry)) rt_timer_retry(&self->retry, RT_RETRY_LONG);
     return has_failed;
 }
 

@@ -4,10 +4,9 @@
 
 #include "broker/config/stores.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 #define PATH RT_BYTES_LITERAL(BROKER_DYNAMIC_PATH)
-
-enum { RETRY_S = 5 };
 
 static void read_again(struct broker_dynamic *dynamic);
 
@@ -88,7 +87,7 @@ static bool stores_apply(struct broker_dynamic *dynamic, const json_t *values) {
         why = former_why;
     if (why.text[0] && strcmp(why.text, dynamic->store_problem.text) != 0)
         rt_log_warn("broker", "a dynamic option is not usable: %s", why.text);
-    if (why.text[0]) rt_timer_after(&dynamic->retry, RETRY_S * RT_NS_PER_S);
+    if (why.text[0]) rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
     dynamic->store_problem = why;
     bool is_new = json_array_size(formers) && !json_equal(formers, dynamic->former_stores);
     json_t *after = stores_in_effect(dynamic);
@@ -133,7 +132,7 @@ static void on_created(struct meta_record_op *op, rt_err err) {
     struct broker_dynamic *dynamic = rt_container_of(op, struct broker_dynamic, op);
     if (step_end(dynamic)) return;
     if (!err || err == RT_EEXIST) return read_again(dynamic);
-    rt_timer_after(&dynamic->retry, RETRY_S * RT_NS_PER_S);
+    rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
 }
 
 static void on_read(struct meta_record_op *op, rt_err err) {
@@ -147,7 +146,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (!err) apply(dynamic, op->data);
     if (dynamic->reads_again) return read_again(dynamic);
     // A failed read has set no watch.
-    if (err) rt_timer_after(&dynamic->retry, RETRY_S * RT_NS_PER_S);
+    if (err) rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
 }
 
 static void retry_fire(struct rt_timer *timer) {

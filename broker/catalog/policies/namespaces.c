@@ -4,12 +4,11 @@
 
 #include "broker/names/topic.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 static void namespace_read(struct broker_namespace *namespace);
 
 static void reading_end(struct broker_namespaces *namespaces);
-
-enum { RETRY_S = 5 };
 
 static void namespace_free(struct broker_namespace *namespace) {
     struct broker_namespaces *namespaces = namespace->namespaces;
@@ -235,7 +234,7 @@ static void records_take(struct broker_namespace *namespace, struct rt_bytes loc
     // The known policies stay in force until the record can be read again, since the topics still
     // exist.
     bool is_kept = err && err != RT_ENOTFOUND && !is_first && !namespaces->closed;
-    if (is_kept && !namespace->is_reading) rt_timer_after(&namespace->retry, RETRY_S * RT_NS_PER_S);
+    if (is_kept && !namespace->is_reading) rt_timer_retry(&namespace->retry, RT_RETRY_LONG);
     // A missing record has no watch: the next request reads again.
     bool is_over =
         err && !is_kept && rt_list_is_empty(&namespace->waiting) && !namespace->is_reading;

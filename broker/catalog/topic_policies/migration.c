@@ -6,8 +6,9 @@
 #include "broker/catalog/topic_policies/internal.h"
 #include "runtime/log.h"
 #include "runtime/text/suffix.h"
+#include "runtime/backoff.h"
 
-enum { AGAIN_S = 3600, RETRY_S = 60 };
+enum { INTERVAL_S = 3600 };
 
 static const char mark[] = "movedAtVersion", noted[] = "movingPolicies";
 static const char root[] = "/admin/topic-policies/";
@@ -139,7 +140,7 @@ static void fail(struct topic_policies_migration *self, const char *why) {
     if (!self->closed)
         rt_log_warn("broker", "topic policies were not moved to __change_events record=%s why=%s",
                     place_of(self)->path, why);
-    self->again_s = RETRY_S;
+    self->again_s = RT_RETRY_RARE.first_ms / 1000;
     places_drop(self);
     next(self);
 }
@@ -151,7 +152,7 @@ static void namespace_fail(struct topic_policies_migration *self, const char *wh
     if (!self->closed)
         rt_log_warn("broker", "topic policies were not moved to __change_events record=%s why=%s",
                     parent, why);
-    self->again_s = RETRY_S;
+    self->again_s = RT_RETRY_RARE.first_ms / 1000;
     while (!rt_list_is_empty(&self->places) && strncmp(place_of(self)->path, parent, size) == 0)
         place_drop(self);
     rt_free(parent);
@@ -305,7 +306,7 @@ static void on_locked(struct meta_record_op *op, rt_err err) {
         rt_container_of(op, struct topic_policies_migration, op);
     self->has_lock = !err;
     if (err) {  // another broker does it
-        self->again_s = RETRY_S;
+        self->again_s = RT_RETRY_RARE.first_ms / 1000;
         places_drop(self);
     }
     next(self);  // reads the record again
@@ -360,7 +361,7 @@ static void begin(struct rt_timer *timer) {
     struct topic_policies_migration *self =
         rt_container_of(timer, struct topic_policies_migration, timer);
     self->is_busy = true;
-    self->again_s = AGAIN_S;
+    self->again_s = INTERVAL_S;
     place_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("global"));
     place_push(self, "/admin/topic-policies", RT_BYTES_LITERAL("local"));
     next(self);

@@ -4,8 +4,7 @@
 
 #include "broker/catalog/topic_policies/internal.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 static const char login_remedy[] =
     "; its topics cannot be loaded. If another broker refuses this one, give all brokers one "
@@ -90,7 +89,7 @@ static void reader_fail(struct policy_reader *reader, const char *why) {
     if (now_ns - space->failed_ns >= space->all->options.timeout_ms * RT_NS_PER_MS)
         space->is_known = false;  // other brokers may have changed them since
     policy_reader_drop(space);
-    rt_timer_after(&space->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&space->retry, RT_RETRY_NORMAL);
 }
 
 // The last message never arrives if a compaction has removed it after the reader was told of it.
@@ -325,7 +324,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
         policy_space_replace(space, &none);
         policy_space_read(space, RT_OK);
     } else if (!all->is_closing) {
-        rt_timer_after(&space->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&space->retry, RT_RETRY_NORMAL);
     }
     policy_part_closed(all);
 }

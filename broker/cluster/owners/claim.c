@@ -1,8 +1,7 @@
 #include "broker/cluster/owners/claim.h"
 
 #include "meta/client/records_mount.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_claim_view *view,
                                          enum broker_claim_state *state) {
@@ -39,7 +38,7 @@ static bool is_trouble(rt_err err) {
 }
 
 static void look_later(struct broker_claim *claim) {
-    rt_timer_after(&claim->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&claim->retry, RT_RETRY_NORMAL);
 }
 
 static void retry_fire(struct rt_timer *timer) {

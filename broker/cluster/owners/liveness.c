@@ -8,12 +8,12 @@
 #define BROKERS "/loadbalance/brokers/"
 
 enum {
-    OPEN_MS = 300,     // time to connect; a broker that does not answer is not dead
-    AGAIN_MS = 50,     // between two refusals
-    RETURN_MS = 200,   // time to create a deleted registration again
-    SLOW_MS = 1000,    // the same for Pulsar's broker that registers without a session
-    FRESH_MS = 250,    // a connection proves for so long that the broker runs
-    DOUBT_MS = 10000,  // time without questions after one that had no clear answer
+    OPEN_MS = 300,           // time to connect; a broker that does not answer is not dead
+    PROBE_INTERVAL_MS = 50,  // between two refusals
+    RETURN_MS = 200,         // time to create a deleted registration again
+    SLOW_MS = 1000,          // the same for Pulsar's broker that registers without a session
+    FRESH_MS = 250,          // a connection proves for so long that the broker runs
+    DOUBT_MS = 10000,        // time without questions after one that had no clear answer
     KEPT_MS = 600000,  // an entry is kept for so long after the last question; sessions are shorter
     CHECK_MS = 2000,   // time between the tests of a broker without questions
     REFUSALS = 2,
@@ -183,7 +183,7 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     if (why != RT_EREFUSED || !may_be_dead) return settle(life, DOUBT_MS);
     life->was_deleted = false;
     if (++life->refusals == REFUSALS) return registration_read(life);
-    rt_timer_after(&life->timer, AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_after(&life->timer, PROBE_INTERVAL_MS * RT_NS_PER_MS);
 }
 
 static void dial(struct broker_life *life) {

@@ -6,9 +6,9 @@
 #include "broker/config/config.h"
 #include "broker/names/state_topics.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 #define BROKERS "/loadbalance/brokers"
-enum { RETRY_MS = 1000 };
 
 static void peers_settle(struct broker_peers *peers);
 
@@ -86,8 +86,7 @@ static void on_peer(struct meta_record_op *op, rt_err err) {
     peer->is_read = true;
     // It may have been deleted and created again since it was listed, which no watch will tell.
     peer->is_unknown = err != RT_OK;
-    if (err && peer->is_listed && !peers->closed)
-        rt_timer_after(&peers->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err && peer->is_listed && !peers->closed) rt_timer_retry(&peers->retry, RT_RETRY_NORMAL);
     if (!peer->is_listed) peer_free(peer);
     peers_settle(peers);
 }
@@ -139,7 +138,7 @@ static void on_list(struct meta_record_op *op, rt_err err) {
     peers->closing -= peers->closed != NULL;
     if (peers->closed) return peers_settle(peers);
     if (peers->lists_again) return list(peers);
-    if (err) return rt_timer_after(&peers->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&peers->retry, RT_RETRY_NORMAL);
     HASH_ITER (hh, peers->items, peer, next) peer->is_listed = false;
     for (size_t i = 0; i < op->name_count; i++) {
         peer = peer_find(peers, op->names[i]);

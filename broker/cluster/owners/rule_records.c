@@ -1,8 +1,7 @@
 #include "broker/cluster/owners/rule_records.h"
 
 #include "runtime/log.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 static void read_all(struct broker_rule_records *records);
 
@@ -25,7 +24,7 @@ static void end(struct broker_rule_records *records, rt_err err) {
         return rt_defer(records->loop, records->closed);
     }
     if (records->reads_again) return read_all(records);
-    rt_timer_after(&records->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&records->retry, RT_RETRY_NORMAL);
 }
 
 static void record_parse(const struct meta_record_op *op, const char *what, json_t **record) {

@@ -12,9 +12,10 @@
 
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-// TIMEOUT_MS: for a row to count. ANSWER_MS: after that. RETRY_MS: when a step has failed.
-enum { TIMEOUT_MS = 10000, ANSWER_MS = 30000, RETRY_MS = 1000 };
+// TIMEOUT_MS: for a row to count. ANSWER_MS: after that.
+enum { TIMEOUT_MS = 10000, ANSWER_MS = 30000 };
 
 struct unit_split {
     struct broker_owners *owners;
@@ -131,7 +132,7 @@ static void conclude(struct unit_split *split, const json_t *bundles) {
 static void bounds_get(struct unit_split *split);
 
 static void try_later(struct unit_split *split) {
-    rt_timer_after(&split->timer, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&split->timer, RT_RETRY_NORMAL);
 }
 
 static void on_written(struct meta_record_op *op, rt_err err) {

@@ -8,10 +8,10 @@
 
 // STRIKES: a broker whose session has ended registers again within a moment, unless it is dead.
 // TRUST_MS: when the metadata service was away, other brokers may have lost their sessions, too.
-// AGAIN_MS: between two strikes.
+// STRIKE_INTERVAL_MS: between two strikes.
 enum {
     TICK_MS = 300,
-    AGAIN_MS = 100,
+    STRIKE_INTERVAL_MS = 100,
     STRIKES = 3,
     STUCK_MS = 30000,
     KEPT_MS = 3600000,
@@ -92,5 +92,5 @@ void unit_watch_fire(struct rt_timer *timer) {
         for (row = owners->table.units->rows; row; row = row->hh.next)
             is_counting |= row->strikes > 0 && row->strikes < STRIKES;
     }
-    rt_timer_after(timer, (is_counting ? AGAIN_MS : TICK_MS) * RT_NS_PER_MS);
+    rt_timer_after(timer, (is_counting ? STRIKE_INTERVAL_MS : TICK_MS) * RT_NS_PER_MS);
 }

@@ -1,5 +1,7 @@
 #include "broker/cluster/placement/levelling.h"
 
+#include "runtime/backoff.h"
+
 // Shares are counted so that the mean of the brokers is 1.
 #define UNEVEN 0.4   // gap between two brokers for which a plan is made
 #define EVEN 0.2     // gap that a plan leaves
@@ -17,7 +19,6 @@
 #define TOPIC_WORK 0.1
 #define BUSY 10.0  // mean of the brokers from which bundles are split
 
-#define SPLIT_AGAIN_NS (UINT64_C(60) * 1000000000)
 // Values of `uneven` in the trend: from which a plan is made, the same for calm shares, and after a
 // plan that had no room for all moves.
 enum { ROUNDS = 3, CALM_ROUNDS = 60, UNFINISHED = CALM_ROUNDS + 1, SPLITS_MAX = 10 };
@@ -226,7 +227,8 @@ static void splits_plan(struct levelling *self) {
         item->has.is_settled = false;
     plan->splits = rt_arena_zero(plan->arena, SPLITS_MAX, sizeof(*plan->splits));
     for (; bundle && plan->split_count < SPLITS_MAX; bundle = bundle->hh.next) {
-        bool has_failed = bundle->split_ns && plan->now_ns - bundle->split_ns < SPLIT_AGAIN_NS;
+        bool has_failed = bundle->split_ns &&
+                          plan->now_ns - bundle->split_ns < RT_RETRY_RARE.first_ms * RT_NS_PER_MS;
         if (bundle->at && bundle->stats.cut_count && bundle->share > 2 * WORTHWHILE && !has_failed)
             split_plan(self, bundle, place_after(bundle, plan->moves, move_count));
     }

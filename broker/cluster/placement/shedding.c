@@ -1,7 +1,8 @@
 #include "broker/cluster/placement/shedding.h"
 
+#include "runtime/backoff.h"
+
 #define MARGIN 0.05  // a broker is relieved to this much below the limit
-#define RETRY_NS (UINT64_C(2) * 1000000000)
 enum { RETRIES_MAX = 5 };
 
 void broker_load_remember(struct broker_load_cluster *cluster,
@@ -108,7 +109,7 @@ void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load
     bundle->at = from;
     if (!to || to->joined_ns > now_ns || to->retries == RETRIES_MAX) return;
     if (broker_load_is_spreading(to->joined_ns, now_ns)) {
-        const uint64_t later_ns = now_ns + (RETRY_NS << to->retries);
+        const uint64_t later_ns = now_ns + rt_backoff_max_ns(RT_RETRY_NORMAL, to->retries + 2);
         to->put_off_ns += later_ns - to->joined_ns;
         to->joined_ns = later_ns;
     }

@@ -2,8 +2,7 @@
 
 #include "client/consumer.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 500 };
+#include "runtime/backoff.h"
 
 struct topic_reader {
     struct rt_loop *loop;
@@ -39,7 +38,7 @@ static void on_consumer_ended(struct rt_task *task) {
     reader->consumer = NULL;
     reader->is_ending = false;
     if (reader->closed) return maybe_free(reader);
-    rt_timer_after(&reader->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&reader->retry, RT_RETRY_SHORT);
 }
 
 static void consumer_end(struct topic_reader *reader) {

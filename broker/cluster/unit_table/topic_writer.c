@@ -5,8 +5,7 @@
 #include "client/producer.h"
 #include "runtime/hash.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 500 };
+#include "runtime/backoff.h"
 
 struct topic_writer {
     struct rt_loop *loop;
@@ -99,7 +98,7 @@ static void on_ended(struct rt_task *task) {
     writer->producer = NULL;
     writer->is_ending = false;
     if (writer->closed) return maybe_free(writer);
-    rt_timer_after(&writer->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&writer->retry, RT_RETRY_SHORT);
 }
 
 static void producer_end(struct topic_writer *writer) {

@@ -3,9 +3,11 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/backoff.h"
+
 // ANSWERED_MS: clients wait longer than this for an answer. GIVEN_UP_MS: by default they do not
 // wait longer than this.
-enum { TRIM_MS = 300000, RETRY_MS = 1000, ANSWERED_MS = 4000, GIVEN_UP_MS = 30000 };
+enum { TRIM_MS = 300000, ANSWERED_MS = 4000, GIVEN_UP_MS = 30000 };
 static const uint64_t timeout_max_ms = UINT64_C(1) << 40;  // 35 years
 
 const uint64_t txn_latencies_ms[TXN_LATENCIES - 1] = {
@@ -140,7 +142,7 @@ static void run_finish(struct txn_run *run) {
                                 .has_expected_status = true,
                                 .has_new_status = true};
     if (!change_store(run->owner, &record, NULL, on_final_stored))
-        rt_timer_after(&run->timer, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&run->timer, RT_RETRY_NORMAL);
 }
 
 static void on_told(struct txn_notice *notice) {
@@ -194,7 +196,7 @@ static void run_fire(struct rt_timer *timer) {
     struct txn_run *run = rt_container_of(timer, struct txn_run, timer);
     if (run->txn->status != TXN_OPEN) return run_finish(run);
     if (run->target) return;
-    if (!run_end(run, TXN_ABORTING)) return rt_timer_after(timer, RETRY_MS * RT_NS_PER_MS);
+    if (!run_end(run, TXN_ABORTING)) return rt_timer_retry(timer, RT_RETRY_NORMAL);
     if (!run->must_abort) run->owner->counts.timed_out++;
 }
 

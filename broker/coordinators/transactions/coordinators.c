@@ -9,8 +9,9 @@
 #include "broker/records/partitions.h"
 #include "broker/topic/entry.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 500, RETRY_MAX_MS = 30000, SEARCH_FIRST_MS = 1000, SEARCH_MS = 30000 };
+enum { SEARCH_FIRST_MS = 1000, SEARCH_MS = 30000 };
 
 struct txn_coordinators {
     struct rt_loop *loop;
@@ -82,12 +83,9 @@ static struct txn_seat *seat_get(struct txn_coordinators *self, uint64_t id) {
 
 // Tries again later, without end: open transactions need their coordinator.
 static void seat_again(struct txn_seat *seat) {
-    uint64_t delay_ms = RETRY_MS;
-    for (unsigned i = 0; i < seat->failures && delay_ms < RETRY_MAX_MS; i++) delay_ms *= 2;
     seat->failures++;
     waiting_end(seat, TXN_NO_COORDINATOR);
-    rt_timer_after(&seat->retry,
-                   (delay_ms < RETRY_MAX_MS ? delay_ms : RETRY_MAX_MS) * RT_NS_PER_MS);
+    rt_timer_backoff(&seat->retry, RT_RETRY_NORMAL, seat->failures);
 }
 
 // OPENING AND CLOSING A COORDINATOR

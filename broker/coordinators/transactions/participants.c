@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // REPORT_FAILURES: a participant that failed so often is logged once.
-enum { DELAY_MS = 100, DELAY_MAX_MS = 10000, REPORT_FAILURES = 5 };
+enum { REPORT_FAILURES = 5 };
 
 // A topic or a subscription.
 struct txn_target {
@@ -101,10 +102,8 @@ static void target_leave(struct txn_notice *notice) {
 // Several requests that were under way may fail at once. They count as one failure.
 static void target_failed(struct txn_target *target, const struct txn_notice *notice,
                           const char *failure) {
-    uint64_t delay_ms = DELAY_MS;
     snprintf(target->trouble, sizeof(target->trouble), "%s", failure);
     if (rt_timer_is_armed(&target->retry)) return;
-    for (unsigned i = 0; i < target->failures && delay_ms < DELAY_MAX_MS; i++) delay_ms *= 2;
     if (++target->failures == REPORT_FAILURES)
         rt_log_warn("broker",
                     "a transaction cannot end on a topic and is tried again topic=%s "
@@ -112,8 +111,7 @@ static void target_failed(struct txn_target *target, const struct txn_notice *no
                     notice->topic, notice->subscription ? notice->subscription : "",
                     (unsigned long long)notice->most, (unsigned long long)notice->sequence,
                     failure);
-    rt_timer_after(&target->retry,
-                   (delay_ms < DELAY_MAX_MS ? delay_ms : DELAY_MAX_MS) * RT_NS_PER_MS);
+    rt_timer_backoff(&target->retry, RT_RETRY_SHORT, target->failures);
 }
 
 void txn_sending_done(struct txn_notice *notice, const char *failure) {

@@ -11,8 +11,9 @@
 #include "broker/service/reach/reach.h"
 #include "broker/types/topic_loop.h"
 #include "proto/pulsar/pulsar.h"
+#include "runtime/backoff.h"
 
-enum { TIMEOUT_MS = 10000, RETRY_MS = 50 };
+enum { TIMEOUT_MS = 10000 };
 
 struct health_call {
     struct admin_call call;
@@ -98,8 +99,7 @@ static struct rt_slice entry_make(const struct broker_topic *topic) {
 static void on_topic(struct broker_wait *wait, rt_err err) {
     struct heartbeat *beat = rt_container_of(wait, struct heartbeat, wait);
     // The topic is just being closed, because it was inactive.
-    if (err == RT_EAGAIN && beat->call)
-        return rt_timer_after(&beat->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err == RT_EAGAIN && beat->call) return rt_timer_retry(&beat->retry, RT_RETRY_FAST);
     if (err) return beat_fail(beat, "load the topic of the health check", wait->why);
     beat->topic = wait->topic;
     broker_topic_hold(beat->topic);

@@ -4,7 +4,7 @@
 #include "broker/http/call/http_server.h"
 #include "broker/http/cluster/survey_run.h"
 
-enum { PAUSE_S = 1, VALID_S = 300 };  // from the end of a survey for the metric
+enum { INTERVAL_MIN_S = 1, VALID_S = 300 };  // from the end of a survey for the metric
 enum { SURVEYS_MAX = 4 };             // that run for requests at once
 
 // THE METRIC
@@ -46,7 +46,7 @@ void admin_health_metrics_print(struct admin_call *call, struct rt_buf *out) {
     struct admin_health *self = admin->health;
     const uint64_t age_s = (rt_loop_now(admin->loop) - self->ended_ns) / RT_NS_PER_S;
     health_metrics_print(age_s < VALID_S ? self->report : NULL, admin->site->cluster, out);
-    if (self->is_running || (self->report && age_s < PAUSE_S)) return;
+    if (self->is_running || (self->report && age_s < INTERVAL_MIN_S)) return;
     self->is_running = true;
     self->survey = (struct admin_survey){.admin = admin, .done = on_surveyed};
     admin_survey_start(&self->survey);

@@ -5,12 +5,12 @@
 #include "broker/http/metrics/otlp_topics.h"
 #include "runtime/fetch.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
     SLICE = 50,          // topics of one request
     TOPICS_MAX = 10000,  // of one round, as the limit of Pulsar's brokers
-    TRIES_MAX = 5,       // of one request
-    PAUSE_MS = 1000      // before its second try; doubles
+    TRIES_MAX = 5        // of one request
 };
 
 // A round alternates between the loop of a shard, where a slice of its topics is encoded, and the
@@ -129,8 +129,7 @@ static uint64_t pause_draw(struct telemetry *self) {
     if (given.size > 0 && given.size < sizeof(text)) memcpy(text, given.data, given.size);
     uint64_t seconds = strtoul(text, &end, 10);
     if (text[0] >= '0' && text[0] <= '9' && !*end) return seconds * RT_NS_PER_S;
-    uint64_t pause_ns = (PAUSE_MS * RT_NS_PER_MS) << (self->tries - 1);
-    return pause_ns / 2 + rt_random_below(rt_loop_random(self->loop), pause_ns / 2);
+    return rt_retry_ns(self->loop, RT_RETRY_NORMAL, self->tries);
 }
 
 // OTLP allows to repeat a request after these statuses only, or without an answer.

@@ -12,8 +12,9 @@
 #include "broker/service/manage/table_edits.h"
 #include "broker/storage/offload/credentials.h"
 #include "broker/storage/topic_creation.h"
+#include "runtime/backoff.h"
 
-enum { TRIES_MAX = 10, PAUSE_MS = 20 };  // pauses grow with the square, to 5.7 s in all
+enum { TRIES_MAX = 24 };  // their pauses take about 5.5 s in all
 
 enum children {
     END_DELETION,         // end the deletion; if the call deletes topics, these are deleted again
@@ -124,7 +125,7 @@ static void removal_repeat_later(struct namespace_call *self) {
     struct removal_pause *wait = rt_arena_zero(self->topic.call.arena, 1, sizeof(*wait));
     wait->call = self;
     rt_timer_init(&wait->timer, self->topic.call.steps.service->loop, pause_fire, "admin.removal");
-    rt_timer_after(&wait->timer, PAUSE_MS * RT_NS_PER_MS * self->tries * self->tries);
+    rt_timer_backoff(&wait->timer, RT_RETRY_FAST, self->tries);
 }
 
 static void record_deleted(struct admin_call *call, rt_err err) {

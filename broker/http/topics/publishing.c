@@ -18,10 +18,10 @@
 #include "broker/service/handles/writer.h"
 
 enum {
-    SEARCHES_MAX = 3,      // for partitions, if one of them is lost before the schema is stored
-    FAILED = 2,            // errorCode of messages that were not published
-    PAUSE_MAX_MS = 20000,  // below the time-outs of HTTP clients, which would send again
-    PAUSE_STEP_MS = 100    // a broker that stops waits no longer for a pause
+    SEARCHES_MAX = 3,         // for partitions, if one of them is lost before the schema is stored
+    FAILED = 2,               // errorCode of messages that were not published
+    THROTTLE_MAX_MS = 20000,  // below the time-outs of HTTP clients, which would send again
+    THROTTLE_STEP_MS = 100    // a broker that stops waits no longer for a pause
 };
 
 struct publishing {
@@ -82,7 +82,7 @@ static void reply(struct publishing *own) {
 // A client that is above a rate limit is slowed down by a late answer.
 static void pause_fire(struct rt_timer *timer) {
     struct publishing *own = rt_container_of(timer, struct publishing, pause);
-    uint64_t step_ns = PAUSE_STEP_MS * RT_NS_PER_MS;
+    uint64_t step_ns = THROTTLE_STEP_MS * RT_NS_PER_MS;
     if (!own->pause_ns || admin_is_closing(own->call.admin)) return reply(own);
     if (step_ns > own->pause_ns) step_ns = own->pause_ns;
     own->pause_ns -= step_ns;
@@ -195,7 +195,7 @@ static void on_opened(struct broker_writer_owner *owner,
 
 static void on_throttled(struct broker_writer_owner *owner, uint64_t wait_ns) {
     struct publishing *own = rt_container_of(owner, struct publishing, owner);
-    uint64_t max_ns = PAUSE_MAX_MS * RT_NS_PER_MS;
+    uint64_t max_ns = THROTTLE_MAX_MS * RT_NS_PER_MS;
     if (wait_ns > own->pause_ns) own->pause_ns = wait_ns < max_ns ? wait_ns : max_ns;
 }
 

@@ -10,8 +10,9 @@
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 1000, NUMBERS_MAX = 64 };
+enum { NUMBERS_MAX = 64 };
 
 static const struct rt_bytes ledger_number = {(const uint8_t *)BROKER_COMPACTION_NUMBER,
                                               sizeof(BROKER_COMPACTION_NUMBER) - 1};
@@ -69,7 +70,7 @@ static void on_open(struct broker_compacted_open *open, rt_err err) {
                                          : "readers of compacted messages wait");
         if (err == RT_ENOTFOUND) self->named = -1;
         if (err != RT_ENOTFOUND && topic->state != BROKER_TOPIC_CLOSING)
-            rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+            rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     } else if (open->compacted->id == self->named) {
         compacted_set(self, open->compacted);
     } else {

@@ -6,8 +6,7 @@
 #include "broker/topic/topic.h"
 #include "runtime/accounts/quota.h"
 #include "runtime/log.h"
-
-enum { AGAIN_MS = 1000 };
+#include "runtime/backoff.h"
 
 static const char cursor_name[] = "pulsar.dedup";
 
@@ -98,7 +97,7 @@ static void again_later(struct broker_dedup *self) {
     struct rt_timer *again = &work_of(self)->again;
     self->state = BROKER_DEDUP_FAILED;
     rt_timer_init(again, self->part.topic->loop, again_fire, "broker.dedup_again");
-    rt_timer_after(again, AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_retry(again, RT_RETRY_NORMAL);
 }
 
 static void operation_end(struct broker_dedup *self) {

@@ -10,7 +10,7 @@ enum {
     TAKE_MAX = 4096,      // entries in one turn
     SLICE_MS = 100,       // overdue entries are taken in steps of this delivery time
     LOOK_MAX_MS = 60000,  // longest sleep, because the wall clock may be changed
-    RETRY_MS = 1000
+    RECHECK_MS = 1000
 };
 
 static struct broker_delaying *delaying_of(const struct broker_topic *topic) {
@@ -82,14 +82,14 @@ void broker_delaying_look(struct broker_delaying *self) {
     if (self->is_closing || self->is_loading) return;
     if (self->recipient) return self->recipient->due(self->recipient);
     self->is_held = broker_delays_next_ms(&self->index) <= now_ms && is_held(self->part.topic);
-    if (self->is_held) return arm(self, now_ms + RETRY_MS);
+    if (self->is_held) return arm(self, now_ms + RECHECK_MS);
     size_t count = take(&self->index, now_ms, ordinals);
     uint64_t next_ms = broker_delays_next_ms(&self->index);
     give(self->part.topic, ordinals, count);
     if (count == TAKE_MAX)
         arm(self, now_ms);
     else if (next_ms != UINT64_MAX)
-        arm(self, next_ms > now_ms ? next_ms : now_ms + RETRY_MS);
+        arm(self, next_ms > now_ms ? next_ms : now_ms + RECHECK_MS);
 }
 
 static void timer_fire(struct rt_timer *timer) {
@@ -173,7 +173,8 @@ uint64_t broker_delaying_pop(struct broker_delaying *self, uint64_t tick_ms) {
     const uint64_t ordinal = broker_delays_pop(&self->index, until_ms);
     const uint64_t next_ms = ordinal ? UINT64_MAX : broker_delays_next_ms(&self->index);
     if (next_ms == UINT64_MAX) return ordinal;
-    arm(self, next_ms > until_ms ? (next_ms + tick_ms - 1) / tick_ms * tick_ms : now_ms + RETRY_MS);
+    arm(self,
+        next_ms > until_ms ? (next_ms + tick_ms - 1) / tick_ms * tick_ms : now_ms + RECHECK_MS);
     return 0;
 }
 

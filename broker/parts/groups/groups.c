@@ -7,8 +7,7 @@
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/pieces.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 5000 };
+#include "runtime/backoff.h"
 
 // The groups that topics of this loop belong to.
 struct groups {
@@ -144,7 +143,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) {
         rt_log_warn("broker", "the limits of a resource group cannot be read group=%s err=%s",
                     group->name, rt_err_name(err));
-        return rt_timer_after(&group->retry, RETRY_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&group->retry, RT_RETRY_LONG);
     }
     if (group->reads_again) record_read(group);
 }

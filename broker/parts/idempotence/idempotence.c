@@ -10,9 +10,9 @@
 #include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
-    RETRY_MS = 1000,
     // A snapshot is due after this much, which bounds the replay after a crash. A large table waits
     // for more entries, so that snapshots take a bounded share of the work.
     SNAPSHOT_BYTES = 16 << 20,
@@ -272,7 +272,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
         self->unsaved_bytes = QUIET_BYTES;  // their ledger is closed, and may be due for trimming
         rt_timer_after(&self->timer, 0);
     } else if (!is_canceled(scan)) {
-        rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
         recovery_fail(self, err);
     }
     rt_free(replay);

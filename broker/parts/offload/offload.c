@@ -17,8 +17,7 @@
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
 #include "runtime/log.h"
-
-enum { PAUSE_FIRST_MS = 60 * 1000, PAUSE_MAX_MS = 3600 * 1000 };
+#include "runtime/backoff.h"
 
 static struct broker_offload *offload_of(struct broker_part *part) {
     return rt_container_of(part, struct broker_offload, part);
@@ -47,29 +46,24 @@ struct topic_run {
 
 static void topic_check(struct broker_offload *self);
 
-static uint64_t pause_grown(uint64_t pause_ms) {
-    if (!pause_ms) return PAUSE_FIRST_MS;
-    return 2 * pause_ms < PAUSE_MAX_MS ? 2 * pause_ms : PAUSE_MAX_MS;
-}
-
 static void failure_note(struct broker_offload *self, const struct offload_run *run, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     self->failure_ms = now_ms(topic);
     rt_free(self->failure);
     self->failure = rt_strdup(run->why.text[0] ? run->why.text : rt_err_text(err));
-    if (!self->pause_ms)
+    if (!self->failures)
         rt_log_warn("offload",
                     "ledgers stay on the bookies until the next attempts succeed, which are not "
                     "logged before topic=%s ledger=%" PRId64 " err=%s: %s",
                     topic->full, run->failed_ledger, rt_err_name(err), run->why.text);
-    self->pause_ms = pause_grown(self->pause_ms);
-    self->next_ns = rt_loop_now(topic->loop) + self->pause_ms * RT_NS_PER_MS;
+    self->next_ns = rt_loop_now(topic->loop) + rt_backoff_max_ns(RT_RETRY_RARE, ++self->failures);
 }
 
 static void success_note(struct broker_offload *self, const struct offload_run *run) {
-    if (self->pause_ms)
+    if (self->failures)
         rt_log_info("offload", "ledgers are offloaded again topic=%s", self->part.topic->full);
-    self->pause_ms = self->next_ns = 0;
+    self->failures = 0;
+    self->next_ns = 0;
     if (run->offloaded) self->success_ms = now_ms(self->part.topic);
 }
 
@@ -77,9 +71,9 @@ static void success_note(struct broker_offload *self, const struct offload_run *
 static void cleaning_note(struct broker_offload *self, rt_err err) {
     self->is_clean = !err;
     if (err == RT_EBUSY) return;
-    self->cleaning_pause_ms = err ? pause_grown(self->cleaning_pause_ms) : 0;
-    self->cleaning_ns =
-        rt_loop_now(self->part.topic->loop) + self->cleaning_pause_ms * RT_NS_PER_MS;
+    self->cleaning_failures = err ? self->cleaning_failures + 1 : 0;
+    self->cleaning_ns = rt_loop_now(self->part.topic->loop) +
+                        rt_retry_ns(self->part.topic->loop, RT_RETRY_RARE, self->cleaning_failures);
 }
 
 static void answer_note(struct broker_offload *self, const struct offload_run *run, rt_err err) {
@@ -158,7 +152,9 @@ static void topic_check(struct broker_offload *self) {
     if (self->run || !may_offload(self)) return;
     const bool is_early = is_pressed(self);
     uint64_t next_ns = self->next_ns;
-    if (is_early && next_ns) next_ns -= (self->pause_ms - PAUSE_FIRST_MS) * RT_NS_PER_MS;
+    if (is_early && next_ns)
+        next_ns -=
+            rt_backoff_max_ns(RT_RETRY_RARE, self->failures) - rt_backoff_max_ns(RT_RETRY_RARE, 1);
     if (rt_loop_now(topic->loop) >= next_ns &&
         offload_is_due(&topic->topics->storage->context, topic->log,
                        is_early ? &all : self->settings))
@@ -167,7 +163,7 @@ static void topic_check(struct broker_offload *self) {
 
 const char *broker_offload_failure(const struct broker_topic *topic) {
     struct broker_offload *self = broker_offload_of(topic);
-    if (!self || !self->pause_ms || !may_offload(self)) return NULL;
+    if (!self || !self->failures || !may_offload(self)) return NULL;
     const bool waits = self->run || is_pressed(self) ||
                        offload_is_due(&topic->topics->storage->context, topic->log, self->settings);
     return waits ? self->failure : NULL;
@@ -296,7 +292,7 @@ static void topic_relieve(struct broker_topic *topic) {
     if (!self && !is_large) return;
     self = offload_need(topic);
     if (!self->settings) return settings_renew(self);
-    if (is_large && !self->pause_ms && may_offload(self) && is_pressed(self))
+    if (is_large && !self->failures && may_offload(self) && is_pressed(self))
         managed_ledger_roll(topic->log);
     topic_check(self);
     release_check(self);

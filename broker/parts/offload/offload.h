@@ -36,10 +36,11 @@ struct broker_offload {
     struct topic_run *run;  // private from here; NULL: none
     struct topic_release *release;
     struct proto_ml_position wanted;  // by an operator
-    uint64_t pause_ms, next_ns;       // after a failure
+    unsigned failures, cleaning_failures;  // in a row
+    uint64_t next_ns;                      // after a failure
     char *failure;                    // its reason
     // The same after a failure to delete what attempts have left.
-    uint64_t cleaning_pause_ms, cleaning_ns;
+    uint64_t cleaning_ns;
     int64_t spare_attempt;  // of the last run
     bool starts_asked;      // once the present run has ended
     bool is_clean;          // no attempt has left anything that can be deleted

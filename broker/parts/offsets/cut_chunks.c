@@ -10,13 +10,13 @@
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/chunks.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
     SCANS_MAX = 16,         // of a topic; further readers wait
     INCOMPLETE_MAX = 1000,  // of a scan; another one takes the chunks behind them
     READ_COUNT_MAX = 256,
     READ_BYTES_MAX = 1 << 20,
-    RETRY_MS = 1000,
     KEPT_MS = 10000
 };
 
@@ -57,7 +57,7 @@ static void scan_free(struct scan *self) {
 }
 
 static void scan_rest(struct scan *self, enum scan_state state) {
-    const uint64_t ms = state == SCAN_BACKS_OFF ? RETRY_MS : KEPT_MS;
+    const uint64_t ms = state == SCAN_BACKS_OFF ? RT_RETRY_NORMAL.first_ms : KEPT_MS;
     self->state = state;
     rt_timer_after(&self->timer, ms * RT_NS_PER_MS);
 }

@@ -21,6 +21,7 @@
 #include "broker/topic/properties.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
     // A log up to this size is counted at once, so that its first offset is 0.
@@ -32,7 +33,6 @@ enum {
     CATCH_UP_ROUNDS_MAX = 16,  // or after this many rounds, if producers outrun the count
     PROGRESS_SAVE_MS = 2000,   // of a long count, so that the next owner need not repeat it
     DRAIN_CHECK_MS = 5,
-    RETRY_MS = 1000,
     REFINE_MS = 10000  // after a page could not be read
 };
 
@@ -148,7 +148,7 @@ static void step_failed(struct broker_offsets *self, const char *what, rt_err er
         rt_log_warn("broker", "offsets could not be %s topic=%s err=%s", what, topic->full,
                     rt_err_name(err));
     self->last_err = err;
-    rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
     publishes_release(self);
     load_release(self);
 }

@@ -8,10 +8,11 @@
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 #define START "geminga.feedStart"
 
-enum { TIMEOUT_MS = 15000, RETRY_MS = 500, END_SIZE = 18 };
+enum { TIMEOUT_MS = 15000, END_SIZE = 18 };
 
 // A subscription of release 0.3 may have begun earlier, which costs only duplicates.
 void feed_start_note(struct broker_subscription *subscription) {
@@ -44,7 +45,7 @@ static json_t *start_of(json_t *stats, uint64_t queue_id) {
 
 static void failure_note(struct feed_starts *self, uint64_t now_ns) {
     if (!self->failing_ns) self->failing_ns = now_ns;
-    self->paused_ns = now_ns + RETRY_MS * RT_NS_PER_MS;
+    self->paused_ns = now_ns + rt_backoff_max_ns(RT_RETRY_SHORT, 1);
 }
 
 static void on_answer(struct replication_web_request *request) {

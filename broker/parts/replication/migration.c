@@ -6,8 +6,7 @@
 #include "broker/parts/replication/replication.h"
 #include "runtime/json/json.h"
 #include "runtime/log.h"
-
-enum { RETRY_S = 5 };
+#include "runtime/backoff.h"
 
 // What the topics of a loop share: the record with the policies of this cluster.
 struct migration {
@@ -91,7 +90,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
         rt_log_info("broker", "a topic was terminated, its clients go to another cluster topic=%s",
                     topic->full);
     if (err && self && !rt_timer_is_armed(&self->again))
-        rt_timer_after(&self->again, RETRY_S * RT_NS_PER_S);
+        rt_timer_retry(&self->again, RT_RETRY_LONG);
     if (!err && topic->state == BROKER_TOPIC_READY) broker_topic_terminated(topic);
     rt_free(ending);
     broker_topic_drop(topic);
@@ -179,7 +178,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     self->is_reading = false;
     if (self->is_closing) return migration_free(self);
     if (self->reads_again) return record_read(self);
-    if (err && err != RT_ENOTFOUND) return rt_timer_after(&self->retry, RETRY_S * RT_NS_PER_S);
+    if (err && err != RT_ENOTFOUND) return rt_timer_retry(&self->retry, RT_RETRY_LONG);
     record_take(self, err ? RT_BYTES(NULL, 0) : op->data);
 }
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-enum { PAUSE_S = 5 };
+#include "runtime/backoff.h"
 
 struct reload {
     struct rt_list link;
@@ -25,7 +25,7 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     if (reload->is_cancelled || !err || err == RT_ENOTFOUND || err == RT_ELOCKED)
         reload_free(reload);
     else
-        rt_timer_after(&reload->timer, PAUSE_S * RT_NS_PER_S);
+        rt_timer_retry(&reload->timer, RT_RETRY_LONG);
     broker_topics_drop(topics);
 }
 
@@ -48,7 +48,7 @@ void replication_reload_later(struct rt_list *reloads, const struct broker_topic
     rt_list_init(&reload->link);
     rt_list_push_back(reloads, &reload->link);
     rt_timer_init(&reload->timer, topic->loop, reload_fire, "broker.replication_reload");
-    rt_timer_after(&reload->timer, PAUSE_S * RT_NS_PER_S);
+    rt_timer_retry(&reload->timer, RT_RETRY_LONG);
 }
 
 void replication_reloads_cancel(struct rt_list *reloads) {

@@ -8,8 +8,9 @@
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_S = 5, CLOSE_MS = 1000 };
+enum { CLOSE_MS = 1000 };
 
 struct replication_remotes {
     struct broker_topics *topics;
@@ -201,7 +202,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
         trouble_set(remote, "the cluster is not known here; create it with its URLs");
         return peer_replace(remote, NULL);
     }
-    if (err) return rt_timer_after(&remote->retry, RETRY_S * RT_NS_PER_S);
+    if (err) return rt_timer_retry(&remote->retry, RT_RETRY_LONG);
     if (remote->peer && rt_bytes_equal(rt_buf_bytes(&remote->record), op->data)) return;
     rt_buf_clear(&remote->record);
     rt_buf_append(&remote->record, op->data);
@@ -336,13 +337,6 @@ void replication_remotes_serve_own(struct replication_remotes *remotes, const ch
 
 const struct broker_config *replication_remotes_config(const struct replication_remotes *remotes) {
     return remotes->config;
-}
-
-uint64_t replication_pause_ms(unsigned failures) {
-    enum { FIRST_MS = 100, MAX_MS = 60000 };
-    uint64_t pause_ms = FIRST_MS;
-    for (unsigned i = 1; i < failures && pause_ms < MAX_MS; i++) pause_ms *= 2;
-    return pause_ms < MAX_MS ? pause_ms : MAX_MS;
 }
 
 void replication_remotes_close(struct replication_remotes *remotes) {

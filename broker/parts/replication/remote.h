@@ -48,8 +48,6 @@ void replication_remote_leave(struct replication_remote_user *user);
 // Returns the current client; NULL: there is none, and replication_remote_trouble says why.
 struct replication_peer *replication_peer_hold(struct replication_remote_user *user);
 void replication_peer_drop(struct replication_peer *peer);
-// How long a replicator pauses after so many failures in a row.
-uint64_t replication_pause_ms(unsigned failures);
 // While memory is scarce: takes a part of the memory that the replicators to this cluster share
 // (memory_share.h). False: there is none left.
 [[nodiscard]]

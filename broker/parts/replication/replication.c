@@ -15,8 +15,9 @@
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { SNAPSHOT_MS = 1000, CURSOR_RETRY_MS = 1000 };
+enum { SNAPSHOT_MS = 1000 };
 
 static const char cursor_prefix[] = REPLICATION_CURSOR_PREFIX;
 
@@ -348,7 +349,7 @@ static void on_cursor(struct broker_wait *wait, rt_err err) {
         replication_lacks_note_start(wait->subscription, wait->start);
     if (topic->state == BROKER_TOPIC_READY && err) {
         rt_timer_init(&opening->again, topic->loop, cursor_again, "broker.replication_cursor");
-        return rt_timer_after(&opening->again, CURSOR_RETRY_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&opening->again, RT_RETRY_NORMAL);
     }
     if (topic->state == BROKER_TOPIC_READY) {
         replicators_update(topic);

@@ -13,14 +13,12 @@
 #include "broker/topic/log_rules.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/taken_range.h"
+#include "runtime/backoff.h"
 
 enum {
     QUEUE_BYTES = 64 << 20,
     QUEUE_COUNT_MAX = 1000000,
-    TIMEOUT_S = 10,       // without an answer of the other cluster, then it counts as a standstill
-    PAUSE_MIN_MS = 5000,  // the longest pause between attempts, while there are few topics
-    PAUSE_PER_TOPIC_MS = 10,
-    UNSUPPORTED_PAUSE_MS = 60000  // while the other cluster takes no queues
+    TIMEOUT_S = 10  // without an answer of the other cluster, then it counts as a standstill
 };
 
 // THE END
@@ -57,14 +55,11 @@ void replicator_entries_drop(struct broker_replicator *self) {
 // STOPPING
 
 static void retry_later(struct broker_replicator *self) {
-    uint64_t pause_ms = replication_pause_ms(self->standstill.failures);
-    uint64_t most_ms =
-        PAUSE_MIN_MS + (uint64_t)PAUSE_PER_TOPIC_MS * HASH_COUNT(self->topic->topics->items);
-    if (self->queue == REPLICATED_QUEUE_UNSUPPORTED) pause_ms = most_ms = UNSUPPORTED_PAUSE_MS;
-    uint64_t pause_ns = (pause_ms < most_ms ? pause_ms : most_ms) * RT_NS_PER_MS;
-    // Less up to 10 %: topics do not all try again at the same moment.
-    pause_ns -= rt_random_below(rt_loop_random(self->topic->loop), pause_ns / 10 + 1);
-    rt_timer_after(&self->timer, pause_ns);
+    if (self->queue == REPLICATED_QUEUE_UNSUPPORTED)
+        return rt_timer_retry(&self->timer, RT_RETRY_RARE);
+    rt_timer_backoff(&self->timer,
+                     rt_backoff_for_many(RT_RETRY_SHORT, HASH_COUNT(self->topic->topics->items)),
+                     self->standstill.failures);
 }
 
 static void on_stopped(struct rt_task *task) {

@@ -4,10 +4,9 @@
 #include "broker/records/partitions.h"
 #include "broker/storage/log/shadow_record.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 extern const struct broker_part_kind broker_part_shadow_access;  // declared in broker/parts/parts.h
-
-enum { RETRY_MS = 5000 };
 
 static const char denied[] =
     "The role that has created this shadow topic may no longer consume "
@@ -73,7 +72,7 @@ static void check_end(struct access *self, rt_err err) {
                     topic->full, self->role);
         broker_topic_close(topic);
     } else if (topic->state == BROKER_TOPIC_READY && err) {
-        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->retry, RT_RETRY_LONG);
     } else if (self->checks_again) {
         check(self);
     }

@@ -6,13 +6,13 @@
 #include "broker/storage/log/shadow_record.h"
 #include "broker/topic/delivery.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
     READ_COUNT = 100,
     READ_BYTES = 1 << 20,
     QUEUE_COUNT = 1000,  // replicationProducerQueueSize
     QUEUE_BYTES = 8 << 20,
-    READ_AGAIN_MS = 100,
     REPORTED_AFTER = 3
 };
 
@@ -51,7 +51,7 @@ static void on_stopped(struct rt_task *task) {
     self->state = SHADOW_WAITING;
     if (self->is_closing) return maybe_free(self);
     if (!self->failures) return start(self);
-    rt_timer_after(&self->timer, replication_pause_ms(self->failures) * RT_NS_PER_MS);
+    rt_timer_backoff(&self->timer, RT_RETRY_SHORT, self->failures);
 }
 
 static void stop(struct shadow_replicator *self) {
@@ -118,7 +118,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     if (err == RT_ENOTFOUND && read->gone >= read->first && !self->is_stale)
         self->next = read->gone + 1;
     else if (err && !self->is_stale)
-        rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->timer, RT_RETRY_SHORT);
     if (err) managed_read_fini(read);
     if (self->is_stale) entries_drop(self);
     self->is_stale = false;
@@ -136,7 +136,7 @@ static void go_on(struct shadow_replicator *self) {
     entries_drop(self);
     if (self->next > last) return;
     if (broker_topic_lacks_memory(self->topic, self->next))
-        return rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&self->timer, RT_RETRY_SHORT);
     uint64_t left = last - self->next + 1;
     self->read = (struct managed_read){.first = self->next,
                                        .count_max = left < READ_COUNT ? (unsigned)left : READ_COUNT,
@@ -215,7 +215,7 @@ static void check_end(struct shadow_replicator *self, rt_err err, struct rt_byte
                   err && err != RT_ENOTFOUND
                       ? "its record cannot be read"
                       : "it does not exist as a shadow of this topic; run remove-shadow-topics");
-    rt_timer_after(&self->timer, replication_pause_ms(self->failures) * RT_NS_PER_MS);
+    rt_timer_backoff(&self->timer, RT_RETRY_SHORT, self->failures);
 }
 
 static void on_whole(struct meta_record_op *op, rt_err err) {

@@ -3,8 +3,7 @@
 #include <string.h>
 
 #include "broker/parts/replication/policy.h"
-
-enum { RETRY_S = 1 };
+#include "runtime/backoff.h"
 
 struct replication_tenant {
     UT_hash_handle hh;
@@ -35,7 +34,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     tenant->is_reading = false;
     if (!tenant->tenants) return tenant_free(tenant);
     if (tenant->reads_again) return record_read(tenant);
-    if (err && err != RT_ENOTFOUND) return rt_timer_after(&tenant->retry, RETRY_S * RT_NS_PER_S);
+    if (err && err != RT_ENOTFOUND) return rt_timer_retry(&tenant->retry, RT_RETRY_NORMAL);
     struct rt_bytes record = err ? RT_BYTES(NULL, 0) : op->data;
     if (tenant->is_known && rt_bytes_equal(rt_buf_bytes(&tenant->record), record)) return;
     tenant->is_known = true;

@@ -2,8 +2,7 @@
 
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
-
-enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 30000 };
+#include "runtime/backoff.h"
 
 static const char cursor_name[] = "__pending_ack_state";
 
@@ -16,9 +15,7 @@ static void fail(struct broker_ack_log *self, rt_err err, const char *why) {
                 "the log of acknowledgements within transactions cannot be opened, and the "
                 "subscription waits log=%s err=%s why=%s",
                 (const char *)self->name.data, rt_err_name(err), why);
-    self->retry_ms = self->retry_ms ? self->retry_ms * 2 : RETRY_FIRST_MS;
-    if (self->retry_ms > RETRY_MAX_MS) self->retry_ms = RETRY_MAX_MS;
-    rt_timer_after(&self->retry, self->retry_ms * RT_NS_PER_MS);
+    rt_timer_backoff(&self->retry, RT_RETRY_SHORT, ++self->failures);
 }
 
 // An operation has ended. Returns false if the log is being closed.
@@ -31,7 +28,7 @@ static bool goes_on(struct broker_ack_log *self) {
 
 static void opened(struct broker_ack_log *self, enum broker_ack_log_state state) {
     self->state = state;
-    self->retry_ms = 0;
+    self->failures = 0;
     self->recovered_ms = broker_stats_now_ms(self->topic->topics);
     self->events->opened(self);
 }

@@ -48,7 +48,7 @@ struct broker_ack_log {
     struct rt_buf name, subscription;  // each ended by NUL
     bool creates, deletes, has_damage, is_busy;
     uint64_t next;  // ordinal of the next record to be read
-    uint64_t retry_ms;
+    unsigned failures;  // in a row
     struct rt_timer retry;
     struct rt_arena arena;
     union {

@@ -20,9 +20,10 @@
 #include "broker/parts/transactions/buffer.h"
 #include "broker/storage/log/loading_reads.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // SEARCHES_MAX: after so many attempts to read the former snapshot the log is read instead.
-enum { RETRY_MS = 1000, SEARCHES_MAX = 3, METADATA_ROOM = 256 };
+enum { SEARCHES_MAX = 3, METADATA_ROOM = 256 };
 
 static const char start_key[] = BROKER_TXN_START_KEY;
 
@@ -86,7 +87,7 @@ static void on_start_saved(struct managed_op *op, rt_err err) {
     if (!err) managed_ledger_replay_from(self->part.topic->log, self->saved + 1);
     self->moves_start = false;
     if (err && !self->has_start && !self->is_closing)
-        rt_timer_after(&self->preparation, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->preparation, RT_RETRY_NORMAL);
     go_on(self);
 }
 
@@ -175,7 +176,7 @@ static void on_snapshot(struct broker_snapshot_get *get, rt_err err, struct rt_b
     struct broker_txn_buffer *self = call_end(call);
     if (!self) return;
     if (is_unknown && !self->is_known && !self->is_taken_over && ++self->searches < SEARCHES_MAX) {
-        rt_timer_after(&self->preparation, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->preparation, RT_RETRY_NORMAL);
         return go_on(self);
     }
     uint64_t first = broker_ledger_list_first(spans_of(self)) + 1;

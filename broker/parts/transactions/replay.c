@@ -10,8 +10,7 @@
 #include "broker/parts/transactions/buffer.h"
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 static void scan_start(struct broker_txn_buffer *self);
 
@@ -133,7 +132,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     if (err && topic->state == BROKER_TOPIC_LOADING)
         broker_topic_fail(topic, err, "its transactions could not be read");
     else if (err && !self->is_closing)
-        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     else
         go_on(self);
     broker_topic_drop(topic);

@@ -27,8 +27,8 @@
 #include "runtime/log.h"
 
 // REPORT_MS: a transaction that holds messages back for so long is logged once.
-// GAP_PAUSE_MS: between replays of entries that come and go.
-enum { MOVE_ENTRIES = 10000, REPORT_MS = 60000, GAP_PAUSE_MS = 1000 };
+// REPLAY_INTERVAL_MS: between replays of entries that come and go.
+enum { MOVE_ENTRIES = 10000, REPORT_MS = 60000, REPLAY_INTERVAL_MS = 1000 };
 
 static struct broker_txn_buffer *buffer_of(const struct broker_part *part) {
     return rt_container_of(part, struct broker_txn_buffer, part);
@@ -235,7 +235,8 @@ enum broker_dispatch_decision broker_txn_decision(struct broker_topic *topic,
         return facts->is_marker ? BROKER_DISPATCH_SEND
                                 : broker_txn_shadow_decision(topic, entry->ordinal);
     if (self && broker_txn_gap_has(self, entry->ordinal)) {
-        if (self->next || broker_stats_now_ms(topic->topics) - self->replayed_ms < GAP_PAUSE_MS) {
+        if (self->next ||
+            broker_stats_now_ms(topic->topics) - self->replayed_ms < REPLAY_INTERVAL_MS) {
             broker_topic_retry(topic);
             return BROKER_DISPATCH_WAIT;
         }

@@ -1,8 +1,7 @@
 #include "broker/parts/upkeep/orphans.h"
 
 #include "runtime/log.h"
-
-enum { IDENTIFY_AGAIN_S = 10 };
+#include "runtime/backoff.h"
 
 static void suspects_forget(struct broker_orphans *self) {
     broker_suspects_forget(&self->ledgers.suspects);
@@ -74,7 +73,7 @@ static void identify(struct broker_orphans *self);
 
 static void identify_failed(struct broker_orphans *self, rt_err err) {
     rt_log_warn("orphans", "cannot read or create " BROKER_TOPICS_ROOT " err=%s", rt_err_name(err));
-    rt_timer_after(&self->pause, IDENTIFY_AGAIN_S * RT_NS_PER_S);
+    rt_timer_retry(&self->pause, RT_RETRY_LONG);
 }
 
 static void on_root_created(struct meta_record_op *op, rt_err err) {

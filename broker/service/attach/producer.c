@@ -19,7 +19,7 @@
 #include "broker/types/offset_receipts.h"
 
 enum { PROPERTIES_SIZE_MAX = 64 << 10 };  // or maxConsumerMetadataSize, if that is larger
-enum { FIRST_PAUSE_MAX_MS = 5000 };       // well below the time-outs of clients
+enum { FIRST_THROTTLE_MAX_MS = 5000 };    // well below the time-outs of clients
 
 static struct service_producer *producer_of(const struct attachment *attachment) {
     return rt_container_of(attachment, struct service_producer, attachment);
@@ -71,7 +71,7 @@ void service_producer_detach(struct service_producer *producer) {
 static uint64_t first_pause_ns(const struct broker_topic *topic) {
     if (broker_topic_is_internal(&topic->name)) return 0;
     const struct broker_shared_rate *all = &topic->topics->publishing;
-    uint64_t now_ns = rt_loop_now(topic->loop), max_ns = FIRST_PAUSE_MAX_MS * RT_NS_PER_MS;
+    uint64_t now_ns = rt_loop_now(topic->loop), max_ns = FIRST_THROTTLE_MAX_MS * RT_NS_PER_MS;
     uint64_t wait_ns = broker_rate_wait(&topic->received, &topic->settings.publish, now_ns);
     uint64_t all_ns = broker_rate_share_wait(&all->rate, &all->share, &all->whole, now_ns);
     uint64_t group_ns = broker_group_publish_wait(topic);

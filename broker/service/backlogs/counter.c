@@ -7,6 +7,7 @@
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/delivery.h"
+#include "runtime/backoff.h"
 
 enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20, PROGRESS_MS = 10000 };
 
@@ -80,7 +81,7 @@ void backlog_counter_restart(struct broker_backlog *self) {
 // Claims may cause this with each message, so reading pauses if it happens often.
 static void counter_discard(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
-    uint64_t now_ns = rt_loop_now(self->loop), pause_ns = BACKLOG_RETRY_MS * RT_NS_PER_MS;
+    uint64_t now_ns = rt_loop_now(self->loop), pause_ns = rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
     if (!rt_timer_is_armed(&counter->pause) && counter->restarted_ns &&
         now_ns > counter->restarted_ns && now_ns - counter->restarted_ns < pause_ns)
         rt_timer_after(&counter->pause, pause_ns);
@@ -255,7 +256,7 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
         else
             err = RT_EAGAIN;
     }
-    if (err) rt_timer_after(&counter->pause, BACKLOG_RETRY_MS * RT_NS_PER_MS);
+    if (err) rt_timer_retry(&counter->pause, RT_RETRY_NORMAL);
     backlog_change(self);
 }
 

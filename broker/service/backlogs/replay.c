@@ -5,8 +5,9 @@
 #include "broker/topic/entry_properties.h"
 #include "client/batching.h"
 #include "proto/pulsar/metadata_fields.h"
+#include "runtime/backoff.h"
 
-enum { READ_BYTES = 512 << 10, WAIT_MS = 60000, RETRY_MS = 1000, IDLE_MS = 1000 };
+enum { READ_BYTES = 512 << 10, WAIT_MS = 60000, IDLE_MS = 1000 };
 
 struct broker_replay {
     struct broker_service *service;
@@ -135,7 +136,7 @@ static void on_found(struct broker_offset_lookup *lookup, enum broker_offset_out
     const struct broker_offset_answer *answer = &lookup->answer;
     self->is_busy = false;
     if (!self->changed) return replay_free(self);
-    if (outcome) return rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+    if (outcome) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     int64_t offset = answer->offset < 0 ? answer->bounds.stable : answer->offset;
     if (self->place.origin == BROKER_REPLAY_LAST && offset > answer->bounds.start) offset--;
     self->place = (struct broker_replay_start){BROKER_REPLAY_REACHED, offset};
@@ -177,7 +178,7 @@ static void on_polled(struct broker_poll_round *round) {
         const bool goes_on = was_rewound || range_mend(self);
         broker_poll_item_remove(self->item);
         self->item = NULL;
-        if (!goes_on) return rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+        if (!goes_on) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     } else if (was_rewound) {
         broker_poll_item_release(self->item, 0);
     } else {

@@ -13,7 +13,7 @@
 
 #define BACKLOG_COPY_PROPERTY "geminga.mayBeCopy"
 
-enum { BACKLOG_READ_COUNT = 1000, BACKLOG_READ_BYTES = 1 << 20, BACKLOG_RETRY_MS = 1000 };
+enum { BACKLOG_READ_COUNT = 1000, BACKLOG_READ_BYTES = 1 << 20 };
 
 // Numbers of the subscription that show what others have done to it. Each is compared alone, since
 // changes of two can cancel out.

@@ -1,6 +1,8 @@
 #include "broker/service/definitions/followed.h"
 
-enum { RETRY_MS = 1000, ENDING_MS = 100 };
+#include "runtime/backoff.h"
+
+enum { ENDING_MS = 100 };
 
 struct followed {
     struct broker_service *service;
@@ -25,7 +27,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (self->changed && is_known) self->changed(self->owner, err ? NULL : op);
     rt_arena_fini(&self->arena);
     if (!self->changed || self->is_stale) return rt_timer_after(&self->timer, 0);
-    if (!is_known) rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    if (!is_known) rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
 }
 
 // Only a read leaves a watch on a record that does not exist.

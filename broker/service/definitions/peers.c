@@ -13,7 +13,7 @@
 #include "runtime/backoff.h"
 
 // Each namespace lengthens the pauses, which bounds the requests of a broker to a cluster.
-enum { COMPARE_MS = 5000, SPACE_MS = 50, RETRY_MS = 100 };
+enum { COMPARE_MS = 5000, SPACE_MS = 50 };
 enum { BATCH_BYTES = 256 << 10, FAILURES_LOGGED = 6 };
 
 struct peer {
@@ -70,7 +70,7 @@ static json_t *batch_take(struct peer *self) {
 }
 
 static void failure_note(struct peer *self, const char *why) {
-    const struct rt_backoff retries = {RETRY_MS, pause_ms(self)};
+    const struct rt_backoff retries = {RT_RETRY_SHORT.first_ms, pause_ms(self)};
     bool is_lasting = ++self->failures == FAILURES_LOGGED;
     json_object_update(self->unsent, self->flying);
     json_object_clear(self->flying);

@@ -12,7 +12,6 @@
 #include "runtime/backoff.h"
 
 // Each key that is tried again lengthens the longest pause.
-enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 2000, RETRY_KEY_MS = 20 };
 
 enum phase { IDLE, LISTING, READING, STORING, APPLYING };
 
@@ -65,11 +64,9 @@ static void key_note(struct worker *self, const char *key, bool is_explicit) {
 // ENDING THE WORK ON A KEY
 
 static void retry_later(struct worker *self) {
-    const struct rt_backoff pause = {RETRY_FIRST_MS,
-                                     RETRY_MAX_MS + RETRY_KEY_MS * json_object_size(self->failed)};
-    struct rt_random *random = rt_loop_random(self->face.service->loop);
-    if (!rt_timer_is_armed(&self->retry))
-        rt_timer_after(&self->retry, rt_backoff_ns(pause, ++self->failures, random));
+    const struct rt_backoff policy =
+        rt_backoff_for_many(RT_RETRY_SHORT, json_object_size(self->failed));
+    if (!rt_timer_is_armed(&self->retry)) rt_timer_backoff(&self->retry, policy, ++self->failures);
 }
 
 // `why` NULL: the failure is usual, and not reported.

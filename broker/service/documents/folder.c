@@ -9,8 +9,9 @@
 #include "broker/topic/topic.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/hash.h"
+#include "runtime/backoff.h"
 
-enum { READS_MAX = 256, MARKS_PER_TURN = 2000, CHECK_MS = 1000, RETRY_MS = 100 };
+enum { READS_MAX = 256, MARKS_PER_TURN = 2000, CHECK_MS = 1000 };
 
 struct entry {
     UT_hash_handle hh;
@@ -129,7 +130,7 @@ static void load_again(struct broker_folder *self, rt_err err) {
         rt_log_warn("broker", "could not read a listener's records path=%.*s err=%s",
                     (int)self->path_size, (const char *)self->path.data, rt_err_name(err));
     self->needs_load = self->is_pausing = true;
-    rt_timer_after(&self->check, (err == RT_ERESET ? RETRY_MS : CHECK_MS) * RT_NS_PER_MS);
+    rt_timer_retry(&self->check, err == RT_ERESET ? RT_RETRY_SHORT : RT_RETRY_NORMAL);
 }
 
 // ENTRIES
@@ -363,7 +364,7 @@ static void folder_end(struct broker_folder *self) {
     if (self->phase == LISTING) return meta_record_cancel(&self->listing);
     if ((registrations->next && !rt_list_is_empty(registrations)) ||
         (!client_of(self) && !rt_list_is_empty(&self->requests)))
-        return rt_timer_after(&self->check, RETRY_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&self->check, RT_RETRY_SHORT);
     while (!rt_list_is_empty(&self->requests))
         rt_container_of(rt_list_pop_front(&self->requests), struct request, link)->folder = NULL;
     struct entry *entry = self->entries;
@@ -387,7 +388,7 @@ static void on_step(struct rt_flush *flush) {
     if (self->is_pausing) return;
     if (!connection_find(self, &now)) {
         self->is_pausing = true;
-        return rt_timer_after(&self->check, RETRY_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&self->check, RT_RETRY_SHORT);
     }
     self->needs_load |=
         now.session != self->loaded.session || now.since_ns != self->loaded.since_ns;

@@ -7,8 +7,9 @@
 #include "broker/auth/auth.h"
 #include "broker/service/documents/snapshot.h"
 #include "broker/service/manage/table_edits.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 1000, SESSION_END_MS = 100, DISCARDS_MAX = 10 };
+enum { SESSION_END_MS = 100, DISCARDS_MAX = 10 };
 
 struct document_follower {
     struct broker_service *service;
@@ -73,7 +74,7 @@ static void draft_adopt(struct document_follower *self) {
 static void read_end(struct document_follower *self, rt_err err) {
     if (!err) draft_adopt(self);
     // A corrupt record has a watch, so it is read again when it changes.
-    if (err && err != RT_ECORRUPT) rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err && err != RT_ECORRUPT) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     json_decref(self->draft);
     json_decref(self->unread);
     self->draft = self->unread = NULL;

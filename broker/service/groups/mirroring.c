@@ -5,7 +5,7 @@
 #include "broker/service/mirrors/mirrors.h"
 
 // The pause after a round grows with its moves, which bounds their rate.
-enum { PAUSE_MS = 1000, HURRIED_MS = 50, PAUSE_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
+enum { INTERVAL_MS = 1000, HURRIED_MS = 50, INTERVAL_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
 
 struct coord_mirroring {
     struct coord_machine *coordinator;
@@ -118,7 +118,7 @@ static void round_later(struct coord_mirroring *mirroring) {
     const uint64_t rested_ns = mirroring->rested_ns;
     rt_timer_at(&mirroring->timer, mirroring->hurries ? rested_ns + HURRIED_MS * RT_NS_PER_MS
                                                       : (rested_ns > now_ns ? rested_ns : now_ns) +
-                                                            PAUSE_MS * RT_NS_PER_MS);
+                                                            INTERVAL_MS * RT_NS_PER_MS);
 }
 
 static void round_continue(struct coord_mirroring *mirroring) {
@@ -137,7 +137,7 @@ static void round_continue(struct coord_mirroring *mirroring) {
     if (mirroring->sending_count) return;
     if (mirroring->round_moves)
         mirroring->rested_ns = rt_loop_now(mirroring->coordinator->groups->loop) +
-                               mirroring->round_moves * PAUSE_PER_MOVE_MS * RT_NS_PER_MS;
+                               mirroring->round_moves * INTERVAL_PER_MOVE_MS * RT_NS_PER_MS;
     round_later(mirroring);
 }
 

@@ -9,7 +9,7 @@
 #include "broker/service/rpc/fan_out.h"
 
 enum {
-    PAUSE_MS = 10000,
+    INTERVAL_MS = 10000,
     GRACE_S = 30,  // a lag outlasts two rounds and this time, such as for a move of the coordinator
     TARGETS_MAX = 10000,
     CONCURRENCY = 4,
@@ -136,11 +136,11 @@ static void on_topics(struct coord_lookup *lookup) {
     struct coord_group *group = self->group;
     const uint64_t now_ms = coord_now_ms(group->groups);
     const bool may_call =
-        group->has_probe_turn || group->coordinator->probed_ms <= now_ms + PAUSE_MS;
+        group->has_probe_turn || group->coordinator->probed_ms <= now_ms + INTERVAL_MS;
     group->has_probe_turn = true;
     if (self->is_shared) all_partitions_add(self);
     group->probe_ms = coord_turn_reserve(&group->coordinator->probed_ms, now_ms, target_count(self),
-                                         self->is_shared ? COORD_REFRESH_MS : PAUSE_MS);
+                                         self->is_shared ? COORD_REFRESH_MS : INTERVAL_MS);
     self->probe.valid_s = (uint32_t)((group->probe_ms - now_ms) / 1000 * 2 + GRACE_S);
     self->fan_out = (struct broker_fan_out){.count = may_call ? target_count(self) : 0,
                                             .concurrency = CONCURRENCY,
@@ -341,7 +341,7 @@ size_t coord_probing_review(struct coord_group *group, uint64_t now_ms) {
     }
     targets_store(group);
     if (now_ms < group->probe_ms || (group->probing && group->probing->is_busy)) return 0;
-    group->probe_ms = now_ms + PAUSE_MS;
+    group->probe_ms = now_ms + INTERVAL_MS;
     const size_t seen = has_members || !group->kind->has_offsets ? targets_find(group) : 0;
     if (group->probing)
         round_start(group->probing);

@@ -12,13 +12,13 @@
 #include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
 #include "runtime/machine.h"
+#include "runtime/backoff.h"
 
 // A topic that is away is tried at least this often. The wall clock may jump, so the expiry is
 // checked every minute.
-enum { BACKOFF_MAX_MS = 5000, EXPIRY_CHECK_S = 60 };
+enum { EXPIRY_CHECK_S = 60 };
 
 // Many clients wait behind the broker itself.
-enum { OWN_BACKOFF_MAX_MS = 1000 };
 
 struct broker_link {
     UT_hash_handle hh;
@@ -150,7 +150,7 @@ static rt_err link_client_open(struct broker_link *link, const struct broker_han
         options.token = user->auth_data;
         options.auth_method = user->auth_method;
     }
-    options.backoff_max_ms = user->is_broker ? OWN_BACKOFF_MAX_MS : BACKOFF_MAX_MS;
+    options.backoff_max_ms = user->is_broker ? RT_RETRY_CONNECT.max_ms : RT_RETRY_SHORT.max_ms;
     options.ends_when_denied = true;
     options.local = link->local ? broker_local_interface(link->local) : NULL;
     return client_open(link->links->service->loop, &options, &link->client, why);

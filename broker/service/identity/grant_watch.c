@@ -14,11 +14,12 @@
 #include "broker/names/tenant.h"
 #include "broker/service/identity/asking.h"
 #include "broker/topic/topic.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 1000, SESSION_MS = 100 };
+enum { SESSION_MS = 100 };
 // The pause between two sweeps keeps a stream of changes from holding a loop with many grants.
 enum { REST_NS_PER_GRANT = 2000, REST_NS_MAX = 500 * 1000 * 1000 };
-enum { PERMITS_MAX = 1000, PAUSE_MS = 200 };  // for the sources of shadows, in one sweep
+enum { PERMITS_MAX = 1000, SWEEP_DELAY_MS = 200 };  // for the sources of shadows, in one sweep
 
 // Ends when it has no grants after a read, or with the service.
 struct broker_grant_watch {
@@ -114,7 +115,7 @@ static void on_source_checked(struct broker_permission *permission, rt_err err) 
     if (err == RT_EACCESS) return entry_revoke(entry);
     if (!err || err == RT_ENOTFOUND) return;
     entry->needs_source_check = true;
-    sweep_ask(service->rule_changes, PAUSE_MS);
+    sweep_ask(service->rule_changes, SWEEP_DELAY_MS);
 }
 
 // Only a permit finds out whether the topic is a shadow of a denied one. Returns whether one has
@@ -196,7 +197,7 @@ static void changes_sweep(struct rt_timer *timer) {
     json_decref(set.names);
     const uint64_t rest_ns = set.grant_count * REST_NS_PER_GRANT;
     changes->rested_ns = rt_loop_now(timer->loop) + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
-    if (set.permit_count == PERMITS_MAX) sweep_ask(changes, PAUSE_MS);
+    if (set.permit_count == PERMITS_MAX) sweep_ask(changes, SWEEP_DELAY_MS);
 }
 
 // A Deny also holds for shadows in other namespaces, so the namespace of a rule limits nothing.
@@ -270,7 +271,7 @@ static void records_read(struct rt_timer *again);
 static void read_end(struct broker_grant_watch *watch, rt_err err) {
     watch->is_reading = false;
     if (watch->service->is_closing) return watch_free(watch);
-    if (err) return rt_timer_after(&watch->again, RETRY_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&watch->again, RT_RETRY_NORMAL);
     if (watch->reads_again) return records_read(&watch->again);
     watch->is_known = true;
     grants_check(watch, NULL);

@@ -7,9 +7,9 @@
 #include "runtime/machine.h"
 #include "runtime/mem.h"
 
-// Each loop has a queue, so the pause grows with their number: up to PAUSE_LOOPS_MAX loops together
-// judge one guess in PAUSE_MS.
-enum { PAUSE_MS = 100, PAUSE_LOOPS_MAX = 10, WAIT_MAX_S = 5, SLOTS = 1024 };
+// Each loop has a queue, so the pause grows with their number: up to INTERVAL_LOOPS_MAX loops
+// together judge one guess in INTERVAL_MS.
+enum { INTERVAL_MS = 100, INTERVAL_LOOPS_MAX = 10, WAIT_MAX_S = 5, SLOTS = 1024 };
 
 // The logins of one host for one user. It exists while its timer runs.
 struct line {
@@ -129,7 +129,8 @@ struct guess_queue *guess_queue_open(struct rt_loop *loop) {
     struct guess_queue *queue = RT_NEW(struct guess_queue);
     const unsigned loops = rt_loop_machine(loop)->loop_count;
     queue->loop = loop;
-    queue->pause_ns = PAUSE_MS * RT_NS_PER_MS * (loops < PAUSE_LOOPS_MAX ? loops : PAUSE_LOOPS_MAX);
+    queue->pause_ns =
+        INTERVAL_MS * RT_NS_PER_MS * (loops < INTERVAL_LOOPS_MAX ? loops : INTERVAL_LOOPS_MAX);
     queue->log_limit.burst = 1;
     for (size_t i = 0; i < SLOTS; i++) rt_list_init(&queue->lines[i]);
     return queue;

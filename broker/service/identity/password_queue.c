@@ -8,7 +8,7 @@
 enum { SLOTS = 1024, RANKS = 3, SUSPICION_S = 60, LAST_RANK_MAX = 128 };
 enum { WAIT_MAX_S = 60, SUSPECT_WAIT_MAX_S = 5 };
 // A tally forgets one miss every MISS_S, and holds at most MISSES_MAX.
-enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12, PAUSE_S = 1 };
+enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12, LOCKOUT_S = 1 };
 
 // No password has this hash, which is as costly as the hash of a new password.
 static const char first_decoy[] =
@@ -89,7 +89,8 @@ static void miss_count(const struct password_queue *queue, struct tally *tallies
         return;
     tally->last_miss = miss;
     if (tally->empty_ns - now_ns < MISSES_MAX * miss_ns) tally->empty_ns += miss_ns;
-    if (misses_too_often(queue, tallies, key)) tally->pause_end_ns = now_ns + PAUSE_S * RT_NS_PER_S;
+    if (misses_too_often(queue, tallies, key))
+        tally->pause_end_ns = now_ns + LOCKOUT_S * RT_NS_PER_S;
 }
 
 bool password_queue_is_paused(const struct password_queue *queue,

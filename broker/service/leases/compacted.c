@@ -6,9 +6,10 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "client/batching.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // WINDOW_MESSAGES limits the finished messages that the cursor has to list.
-enum { READ_BYTES = 64 << 10, WINDOW_MESSAGES = 2000, RETRY_MS = 1000 };
+enum { READ_BYTES = 64 << 10, WINDOW_MESSAGES = 2000 };
 
 struct lease_compacted {
     struct lease_intake *intake;  // NULL: it is closed, and waits for its operations
@@ -45,7 +46,8 @@ static void on_changed(struct broker_reader *reader) {
 }
 
 static void retry_later(struct lease_compacted *self) {
-    self->retry_ns = rt_loop_now(self->timer.loop) + RETRY_MS * RT_NS_PER_MS;
+    self->retry_ns =
+        rt_loop_now(self->timer.loop) + rt_retry_ns(self->timer.loop, RT_RETRY_NORMAL, 1);
 }
 
 // READING

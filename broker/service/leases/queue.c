@@ -4,10 +4,10 @@
 #include "broker/parts/queues/shared/parking.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/limits.h"
+#include "runtime/backoff.h"
 
 enum {
     IDLE_MS = 10000,
-    RETRY_MS = 1000,       // of failed reads of the compacted ledger
     RELEASE_STEP_MS = 20,  // leases that end within this time share a pass over the table
     SEARCH_STEP = 256,     // messages
     BYTES_MAX = 64 << 20
@@ -217,7 +217,8 @@ void lease_queue_advance(struct lease_queue *queue) {
     if (lease_table_offers(table)) waiters_wake(queue, false);
     int64_t missing = (int64_t)queue->wanted - consumer->permits;
     if (!is_full(consumer)) broker_consumer_flow(consumer, missing > 0 ? (uint32_t)missing : 0);
-    uint64_t review_ns = now_ns(queue) + (queue->compacted ? RETRY_MS : IDLE_MS) * RT_NS_PER_MS;
+    uint64_t review_ns =
+        now_ns(queue) + (queue->compacted ? RT_RETRY_NORMAL.first_ms : IDLE_MS) * RT_NS_PER_MS;
     uint64_t memory_ns = lease_memory_review_ns(&queue->memory);
     if (memory_ns < review_ns) review_ns = memory_ns;
     rt_timer_at(&queue->timer, table->first_end_ns < review_ns

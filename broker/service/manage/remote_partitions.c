@@ -9,8 +9,9 @@
 #include "broker/service/manage/stored_policies.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { TIMEOUT_MS = 5000, PREPARATION_MS = 30000, RETRY_MS = 100 };
+enum { TIMEOUT_MS = 5000, PREPARATION_MS = 30000 };
 
 struct remote {
     struct remote_partitions *all;
@@ -134,7 +135,7 @@ static void on_deleted(struct replication_web_request *request) {
     remote->is_requesting = false;
     rt_buf_fini(&request->answer);
     if (status == 503 && rt_timer_is_armed(&all->timeout))
-        return rt_timer_after(&remote->retry, RETRY_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&remote->retry, RT_RETRY_SHORT);
     if (status < 200 || status >= 300)
         failure_log(all->job, remote->name,
                     rt_arena_print(all->job->arena, "the deletion got the status %d", status));

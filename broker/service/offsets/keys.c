@@ -14,7 +14,7 @@
 
 #define HANDLER "offsets.keys"
 
-enum { CONCURRENT_PARTITIONS = 16, RETRY_MS = 2000 };
+enum { CONCURRENT_PARTITIONS = 16, CALL_TIMEOUT_MS = 2000 };
 
 // AT THE OWNER
 
@@ -184,7 +184,7 @@ void broker_key_query_start(struct broker_service *service, struct broker_key_qu
     query->deadline_ns = rt_loop_now(service->loop) + BROKER_KEY_SEARCH_MS * RT_NS_PER_MS;
     query->fan_out = (struct broker_fan_out){.count = query->partitions ? query->partitions : 1,
                                              .concurrency = CONCURRENT_PARTITIONS,
-                                             .retry_ms = RETRY_MS,
+                                             .retry_ms = CALL_TIMEOUT_MS,
                                              .prepare = call_prepare,
                                              .answered = on_answer,
                                              .done = on_all_answered};

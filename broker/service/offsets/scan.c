@@ -21,7 +21,7 @@ enum {
     BYTES_PER_STEP = 8  // of an entry that is opened
 };
 
-static const struct rt_backoff backoff = {.first_ms = 50, .max_ms = 500};
+
 
 struct broker_scan {
     struct broker_service *service;
@@ -287,9 +287,7 @@ static void attempt_end(struct broker_scan *self, const struct broker_owner_resu
         self->polled.end > self->offset)
         return read_end(self, outcome);
     if (outcome && !is_patient) return read_end(self, outcome);
-    if (outcome)
-        return rt_timer_after(&self->timer, rt_backoff_ns(backoff, ++self->failures,
-                                                          rt_loop_random(self->service->loop)));
+    if (outcome) return rt_timer_backoff(&self->timer, RT_RETRY_FAST, ++self->failures);
     const bool is_at_end = self->offset >= self->bounds.stable && self->offset <= self->bounds.end;
     if (!is_patient || (is_at_end && !ms_until(self, self->wait_end_ns)))
         return read_end(self, outcome);

@@ -5,10 +5,11 @@
 
 #include "broker/service/resolve/snapshot.h"
 #include "broker/topic/topic.h"
+#include "runtime/backoff.h"
 
 // GATHER_: delay between a change and reading the list. So changes that happen together are
 // reported together, and a large namespace is not read all the time.
-enum { GATHER_MS = 100, GATHER_NAMES_PER_MS = 100, RETRY_MS = 1000 };
+enum { GATHER_MS = 100, GATHER_NAMES_PER_MS = 100 };
 
 struct broker_topic_list {  // exists while it has watches
     UT_hash_handle hh;
@@ -73,7 +74,7 @@ static void on_list(struct meta_record_op *op, rt_err err) {
         broker_topic_snapshot_unref(read);
     }
     // There is no watch, so the list is read again after a while.
-    if (!list->is_armed) rt_timer_after(&list->again, RETRY_MS * RT_NS_PER_MS);
+    if (!list->is_armed) rt_timer_retry(&list->again, RT_RETRY_NORMAL);
     list_maybe_free(list);
 }
 

@@ -8,11 +8,12 @@
 
 #include "broker/service/survey.h"
 #include "broker/topic/topic.h"
+#include "runtime/backoff.h"
 
 #define NUMBERS_PATH RT_BYTES_LITERAL("/counters/broker-numbers")
 
 // Beyond NUMBERS_MAX, the record forgets the oldest brokers that are not registered.
-enum { NUMBERS_MAX = 2048, LIMIT_MS = 3000, RETRY_MS = 20 };
+enum { NUMBERS_MAX = 2048, LIMIT_MS = 3000 };
 
 struct members_search {
     struct broker_members_query *query;
@@ -164,7 +165,7 @@ static void search_advance(struct members_search *search) {
         return meta_record_follow(broker_service_records(search->first), &search->op, NUMBERS_PATH,
                                   &search->arena, NULL, on_record);
     // A broker listens a moment before it is registered.
-    if (waits && !search->count) return rt_timer_after(&search->retry, RETRY_MS * RT_NS_PER_MS);
+    if (waits && !search->count) return rt_timer_retry(&search->retry, RT_RETRY_FAST);
     rt_timer_cancel(&search->limit);
     broker_service_unref(search->first);
     search_return(search);

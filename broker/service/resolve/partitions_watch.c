@@ -8,8 +8,9 @@
 #include "broker/names/internal_clients.h"
 #include "broker/records/partitions.h"
 #include "meta/client/records.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 1000, SUBSCRIPTIONS_WAIT_MS = 250, SUBSCRIPTIONS_ROUNDS_MAX = 240 };
+enum { SUBSCRIPTIONS_WAIT_MS = 250, SUBSCRIPTIONS_ROUNDS_MAX = 240 };
 
 struct partitions_follower {
     struct broker_partitions_watch *watch;  // NULL: it has ended
@@ -88,7 +89,8 @@ static void on_last_cursors(struct meta_record_op *op, rt_err err) {
 
 static void on_first_cursors(struct meta_record_op *op, rt_err err) {
     struct partitions_follower *self = rt_container_of(op, struct partitions_follower, op);
-    if (!self->watch || (err && err != RT_ENOTFOUND)) return round_end(self, RETRY_MS);
+    if (!self->watch || (err && err != RT_ENOTFOUND))
+        return round_end(self, RT_RETRY_NORMAL.first_ms);
     self->subscriptions = err ? 0 : subscription_count(op->names, op->name_count);
     if (!self->subscriptions) return change_report(self);
     cursors_list(self, self->found - 1, on_last_cursors);
@@ -99,7 +101,8 @@ static void on_first_cursors(struct meta_record_op *op, rt_err err) {
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct partitions_follower *self = rt_container_of(op, struct partitions_follower, op);
     self->found = 0;
-    if (!self->watch || err) return round_end(self, err == RT_ENOTFOUND ? 0 : RETRY_MS);
+    if (!self->watch || err)
+        return round_end(self, err == RT_ENOTFOUND ? 0 : RT_RETRY_NORMAL.first_ms);
     const struct broker_partitions record = broker_partitions_read(op->data);
     if (record.count == self->watch->partitions) self->waited_rounds = 0;
     if (!record.count || record.is_deleted || record.count == self->watch->partitions)

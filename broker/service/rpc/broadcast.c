@@ -2,8 +2,9 @@
 
 #include "broker/service/rpc/brokers.h"
 #include "broker/service/rpc/fan_out.h"
+#include "runtime/backoff.h"
 
-enum { LISTINGS_MAX = 20, LISTING_PAUSE_MS = 100 };
+enum { LISTINGS_MAX = 12 };
 
 // The calls of a round hold the service, and end when that closes.
 struct broker_broadcast_round {
@@ -100,7 +101,7 @@ static void on_brokers(struct broker_remote_brokers *listing,
     if (++round->listings < LISTINGS_MAX && !broker_service_is_stopping(round->service)) {
         broker_service_ref(round->service);
         rt_timer_init(&round->pause, round->service->loop, on_paused, "broker.canvass_pause");
-        return rt_timer_after(&round->pause, LISTING_PAUSE_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&round->pause, RT_RETRY_SHORT);
     }
     round->count = 0;
     round->why = "The brokers of the cluster are not known now";

@@ -6,7 +6,7 @@
 
 enum { ARENA_CHUNK_SIZE = 256 };
 
-static const struct rt_backoff backoff = {.first_ms = 50, .max_ms = 200};
+
 
 static void attempt_start(struct rt_timer *pause) {
     struct broker_retried_call *call = rt_container_of(pause, struct broker_retried_call, pause);
@@ -19,8 +19,7 @@ static void on_answer(struct broker_remote_call *remote, const struct broker_ref
     struct rt_loop *loop = call->service->loop;
     if (refusal && broker_reason_is_temporary(refusal->reason) &&
         !broker_service_is_stopping(call->service)) {
-        uint64_t next_ns =
-            rt_loop_now(loop) + rt_backoff_ns(backoff, ++call->failures, rt_loop_random(loop));
+        uint64_t next_ns = rt_loop_now(loop) + rt_retry_ns(loop, RT_RETRY_FAST, ++call->failures);
         if (next_ns < call->end_ns) return rt_timer_at(&call->pause, next_ns);
     }
     broker_retried_call_abandon(call);

@@ -1,6 +1,6 @@
 #include "broker/service/tenants/state.h"
 
-enum { PAUSE_MS = 1000, PAUSES_A_ROUND = 4, QUERY_MS = 30000 };
+enum { INTERVAL_MS = 1000, INTERVALS_PER_ROUND = 4, QUERY_MS = 30000 };
 
 // QUERIES
 
@@ -57,7 +57,7 @@ static void claims_lapse(struct meter_tenant *tenant) {
     if (tenant->meter->began_ns < tenant->lapsing_ns) return;
     rt_quota_hold(tenant->account, RT_QUOTA_TOPICS, -tenant->lapsing_claims);
     tenant->lapsing_claims = rt_quota_get(tenant->account, RT_QUOTA_TOPICS).held;
-    tenant->lapsing_ns = rt_loop_now(tenant->meter->service->loop) + PAUSE_MS * RT_NS_PER_MS;
+    tenant->lapsing_ns = rt_loop_now(tenant->meter->service->loop) + INTERVAL_MS * RT_NS_PER_MS;
 }
 
 // The next round sends the producers of a full tenant away, so it follows at once.
@@ -106,7 +106,7 @@ static void meter_free(struct broker_tenant_meter *meter) {
 
 // After an error the tenants from `at` on have not been measured.
 static void round_end(struct broker_tenant_meter *meter, rt_err err) {
-    uint64_t pause_ns = (rt_loop_now(meter->service->loop) - meter->began_ns) * PAUSES_A_ROUND;
+    uint64_t pause_ns = (rt_loop_now(meter->service->loop) - meter->began_ns) * INTERVALS_PER_ROUND;
     bool has_work = meter->is_list_outdated || meter->has_stats_stored;
     for (struct meter_tenant *at = meter->at; at; at = at->hh.next) {
         if (at->account) tenant_conclude(at, err);
@@ -123,7 +123,7 @@ static void round_end(struct broker_tenant_meter *meter, rt_err err) {
         has_work |= at->account || at->is_outdated;
     // A round that has waited for the metadata service says nothing about the cost of the next one.
     if (pause_ns > meter->pause_ns * 2) pause_ns = meter->pause_ns * 2;
-    meter->pause_ns = pause_ns > PAUSE_MS * RT_NS_PER_MS ? pause_ns : PAUSE_MS * RT_NS_PER_MS;
+    meter->pause_ns = pause_ns > INTERVAL_MS * RT_NS_PER_MS ? pause_ns : INTERVAL_MS * RT_NS_PER_MS;
     if (meter->is_hurried || has_work)
         rt_timer_after(&meter->timer, meter->is_hurried ? 0 : meter->pause_ns);
 }

@@ -202,9 +202,9 @@ static void failed_retry(struct backup_refill_state *self) {
     rt_buf_fini(&self->left);
     self->left = self->failed;
     self->failed = (struct rt_buf){0};
-    const struct rt_backoff backoff = {.first_ms = TICK_MS, .max_ms = 30000};
+
     self->retry_ns =
-        now_ns(self) + rt_backoff_ns(backoff, ++self->retries, rt_loop_random(self->context->loop));
+        now_ns(self) + rt_retry_ns(self->context->loop, RT_RETRY_NORMAL, ++self->retries);
 }
 
 // PROGRESS

@@ -6,6 +6,7 @@
 #include "bookie/client/archive.h"
 #include "broker/storage/log/cursor_internal.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 void managed_cursor_options_init(struct managed_cursor_options *options) {
     *options = (struct managed_cursor_options){.write_delay_ms = 1000, .entries_max = 50000};
@@ -117,7 +118,7 @@ static void load_record(struct managed_cursor *cursor) {
 // If bookies are registered but do not answer, or the cluster is still starting, the cursor cannot
 // be opened. With managedLedgerForceRecovery the record's position is used after any error.
 
-enum { AWAY_MS = 5000, AGAIN_MS = 500 };
+enum { AWAY_MS = 5000 };
 
 static void load_recorded_position(struct managed_cursor *cursor, rt_err err) {
     managed_cursor_work(cursor)->lost = err;
@@ -150,7 +151,7 @@ static void on_metadata_read(struct ledger_store_op *op, rt_err err) {
     if (!work->away_ns) work->away_ns = now_ns;
     if (now_ns - work->away_ns >= AWAY_MS * RT_NS_PER_MS)
         return load_recorded_position(cursor, work->err);
-    rt_timer_after(&work->again, AGAIN_MS * RT_NS_PER_MS);
+    rt_timer_retry(&work->again, RT_RETRY_SHORT);
 }
 
 static void ledger_failed(struct managed_cursor *cursor, rt_err err) {

@@ -5,9 +5,9 @@
 
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-// As Pulsar does for tiered storage: 1 s to 1 h between attempts.
-enum { ATTEMPTS_MAX = 10, PAUSE_FIRST_MS = 1000, PAUSE_MAX_MS = 3600 * 1000 };
+enum { ATTEMPTS_MAX = 10 };
 
 struct deletion {
     struct managed_source_erase erase;
@@ -41,10 +41,7 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     if (!err || err == RT_ENOTFOUND) return deletion_end(deletion, true);
     if (err == RT_ELOCKED && deletion->source->erase_later) return deletion_end(deletion, false);
     if (owner && ++deletion->attempts < ATTEMPTS_MAX && !owner->is_closing) {
-        uint64_t pause_ms = (uint64_t)PAUSE_FIRST_MS << deletion->attempts;
-        if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
-        pause_ms -= rt_random_below(rt_loop_random(owner->context->loop), pause_ms / 2);
-        return rt_timer_after(&deletion->again, pause_ms * RT_NS_PER_MS);
+        return rt_timer_backoff(&deletion->again, RT_RETRY_LONG, deletion->attempts);
     }
     if (deletion->source->erase_later) {
         deletion->source->erase_later(erase);

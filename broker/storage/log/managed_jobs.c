@@ -248,7 +248,7 @@ static void on_proof_due(struct rt_timer *timer) {
     struct managed_proof *self = rt_container_of(timer, struct managed_proof, delay);
     self->ledger->proof = NULL;
     self->ledger->proof_due_ns =
-        rt_loop_now(self->ledger->context->loop) + MANAGED_PROOF_PAUSE_MS * RT_NS_PER_MS;
+        rt_loop_now(self->ledger->context->loop) + MANAGED_PROOF_INTERVAL_MS * RT_NS_PER_MS;
     managed_ledger_rewrite(self->ledger, &self->write, on_proof_written);
 }
 

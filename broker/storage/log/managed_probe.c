@@ -5,8 +5,7 @@
 // that is being loaded. So the bookies are asked while the store does not answer. A slow store is
 // not interrupted while they are unavailable.
 #include "broker/storage/log/managed_internal.h"
-
-enum { PAUSE_MS = 1000 };
+#include "runtime/backoff.h"
 
 struct managed_probe {
     struct managed_handle *handle;  // in tiered storage; the probe is one of its users
@@ -28,7 +27,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
     struct managed_probe *self = rt_container_of(read, struct managed_probe, read);
     ledger_read_fini(read);
     managed_bookies.release(self->open.source);
-    if (err) return rt_timer_after(&self->pause, PAUSE_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     self->handle->is_gone = self->handle->are_bookies_back = true;
     self->handle->owner->tiered_down_ms = managed_now_ms(self->handle->owner);
     managed_handle_cancel(self->handle);
@@ -37,7 +36,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
 
 static void on_opened(struct managed_source_open *open, rt_err err) {
     struct managed_probe *self = rt_container_of(open, struct managed_probe, open);
-    if (err) return rt_timer_after(&self->pause, PAUSE_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     self->read = (struct ledger_read){.first = self->read.first, .count_max = 1};
     managed_bookies.read(open->source, &self->read, on_read);
 }
@@ -62,13 +61,13 @@ void managed_probe_bookies(struct managed_handle *handle, int64_t entry) {
     handle->probe = self;
     handle->users++;
     rt_timer_init(&self->pause, handle->owner->context->loop, pause_fire, "managed.probe");
-    rt_timer_after(&self->pause, PAUSE_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
 }
 
 void managed_probe_note_answer(struct managed_handle *handle) {
     struct managed_probe *self = handle->probe;
     if (!self || !rt_timer_is_armed(&self->pause)) return;
-    if (handle->users > 2) return rt_timer_after(&self->pause, PAUSE_MS * RT_NS_PER_MS);
+    if (handle->users > 2) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     rt_timer_cancel(&self->pause);
     probe_end(self);
 }

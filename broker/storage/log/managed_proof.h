@@ -4,12 +4,12 @@
 
 #include "broker/storage/log/managed.h"
 
-enum { MANAGED_PROOF_PAUSE_MS = 100 };
+enum { MANAGED_PROOF_INTERVAL_MS = 100 };
 
 // Writes the record as it is, which fails for a former owner.
 void managed_ledger_rewrite(struct managed_ledger *ledger, struct managed_op *op,
                             managed_op_done_fn *done);
-// The same for requests that clients can repeat at will: these writes are MANAGED_PROOF_PAUSE_MS
+// The same for requests that clients can repeat at will: these writes are MANAGED_PROOF_INTERVAL_MS
 // apart, and each serves all calls before it. The log has to stay open.
 void managed_ledger_prove(struct managed_ledger *ledger, struct managed_op *op,
                           managed_op_done_fn *done);

@@ -12,7 +12,7 @@ enum { BLIND_COUNT = 16 };
 
 // While tiered storage does not answer, a read waits for seconds before it goes to the bookies. So
 // the following ones go there first for this long.
-enum { TIERED_PAUSE_MS = 30000 };
+enum { TIERED_DOWN_TTL_MS = 30000 };
 
 static struct managed_read *read_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_read, link);
@@ -356,7 +356,7 @@ static void on_opened(struct managed_source_open *open, rt_err err) {
 
 static bool prefers_bookies(const struct managed_ledger *ledger) {
     return ledger->options.prefers_bookies ||
-           managed_now_ms(ledger) - ledger->tiered_down_ms < TIERED_PAUSE_MS;
+           managed_now_ms(ledger) - ledger->tiered_down_ms < TIERED_DOWN_TTL_MS;
 }
 
 static void handle_open(struct managed_handle *handle, const struct proto_ml_ledger *item) {

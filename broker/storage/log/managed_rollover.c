@@ -23,8 +23,7 @@
 #include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/origin.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 1000 };
+#include "runtime/backoff.h"
 
 // CLOSING THE CURRENT LEDGER before the running job continues
 
@@ -64,7 +63,7 @@ static void rollover_failed(struct managed_ledger *ledger, rt_err err, const cha
     ledger->rollover_failed_ms = managed_now_ms(ledger);
     ledger->is_paused = false;
     ledger->exceeds_limits = true;
-    rt_timer_after(&ledger->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&ledger->retry, RT_RETRY_NORMAL);
     if (!managed_is_writable(ledger)) {
         ledger->acks_min = 0;
         managed_appends_fail(ledger, ledger->lost ? ledger->lost : err);

@@ -7,8 +7,8 @@
 #include "broker/names/topic.h"
 #include "broker/storage/log/pages/internal.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_MS = 1000 };
 static const char records_path[] = "/managed-ledgers/";
 
 struct managed_shadow {
@@ -162,7 +162,7 @@ static void source_known(struct managed_ledger *ledger, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         rt_log_warn("managed", "the source of a shadow topic cannot be read topic=%s err=%s",
                     self->owner->name, rt_err_name(err));
-    if (err && err != RT_ENOTFOUND) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err && err != RT_ENOTFOUND) return rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     if (self->reads_again) source_read(self);
     managed_run_later(self->owner);
     if (events && events->followed && !self->owner->is_closing) events->followed(events);

@@ -3,9 +3,9 @@
 #include "broker/storage/objects/credentials_private.h"
 #include "runtime/file.h"
 #include "runtime/text_file.h"
+#include "runtime/backoff.h"
 
 #define RENEW_BEFORE_MS (5 * 60 * UINT64_C(1000))
-#define RENEW_PAUSE_NS (10 * RT_NS_PER_S)
 
 static char *copy(const char *text) {
     return text && text[0] ? rt_strdup(text) : NULL;
@@ -77,7 +77,8 @@ static bool lives_longer_than(const struct credentials *credentials, uint64_t ms
 
 static void search_end(struct credentials *credentials, rt_err err) {
     if (err && lives_longer_than(credentials, 0)) {
-        credentials->retry_at_ns = rt_loop_now(credentials->loop) + RENEW_PAUSE_NS;
+        credentials->retry_at_ns =
+            rt_loop_now(credentials->loop) + rt_retry_ns(credentials->loop, RT_RETRY_LONG, 1);
         err = RT_OK;  // the old ones are still valid
     }
     credentials->is_looking = credentials->is_doubted = false;

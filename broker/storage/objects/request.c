@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "broker/storage/objects/store.h"
-
-#define PAUSE_MIN_NS (100 * RT_NS_PER_MS)
-#define PAUSE_MAX_NS (5 * RT_NS_PER_S)
+#include "runtime/backoff.h"
 
 bool object_key_is_valid(const char *key) {
     size_t size = strlen(key);
@@ -112,15 +110,6 @@ void object_request_cancel(struct object_request *request) {
     }
 }
 
-// Doubles with each try. The random half keeps many requests that failed together apart.
-static uint64_t pause_draw(struct object_request *request) {
-    unsigned shift = request->tries < 10 ? request->tries - 1 : 9;
-    uint64_t pause_ns = PAUSE_MIN_NS << shift;
-    if (pause_ns > PAUSE_MAX_NS) pause_ns = PAUSE_MAX_NS;
-    struct rt_random *random = rt_loop_random(request->store->loop);
-    return pause_ns / 2 + rt_random_below(random, pause_ns / 2 + 1);
-}
-
 // A single try of an upload's part or end can take longer than the timeout, and its failure would
 // cost the whole upload.
 static bool is_timed_out(const struct object_request *request, uint64_t then_ns) {
@@ -134,7 +123,8 @@ void object_request_answered(struct object_request *request, rt_err err) {
     assert(rt_loop_is_current(loop) && request->sending);
     request->sending = false;
     if (err && request->canceled) err = RT_ECANCELED;
-    uint64_t pause_ns = may_pass(err) ? pause_draw(request) : 0;
+    uint64_t pause_ns =
+        may_pass(err) ? rt_retry_ns(request->store->loop, RT_RETRY_SHORT, request->tries) : 0;
     if (!may_pass(err) || request->store->closed ||
         is_timed_out(request, rt_loop_now(loop) + pause_ns)) {
         request_end(request, err);

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "broker/storage/offload/custody_internal.h"
+#include "runtime/backoff.h"
 
 // The state is UNREAD until the store of broker.conf has answered, but for GREETING_MS at most:
 // replication must not depend on the object storage.
-enum { RETRY_MS = 5000, GREETING_MS = 3000, RIVAL_PERIODS = 3 };
+enum { GREETING_MS = 3000, RIVAL_PERIODS = 3 };
 
 struct followed {
     struct offload_custody_ask ask;
@@ -151,7 +152,7 @@ static void on_home_noted(struct meta_record_op *op, rt_err err) {
     if (!err || err == RT_EEXIST || err == RT_EAGAIN)
         record_read(self);
     else if (!self->storage->closed)
-        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->retry, RT_RETRY_LONG);
     offload_storage_drop(self->storage);
 }
 
@@ -188,7 +189,7 @@ void offload_custody_share(struct offload_storage *storage) {
 }
 
 static void record_take(struct offload_custody *self, const struct meta_record_op *op, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err && err != RT_ENOTFOUND) return rt_timer_retry(&self->retry, RT_RETRY_LONG);
     json_decref(self->record);
     self->record = err ? NULL : offload_custody_record_of(op->data);
     self->version = op->version;

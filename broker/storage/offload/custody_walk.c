@@ -6,12 +6,13 @@
 #include "broker/storage/offload/custody_internal.h"
 #include "broker/storage/offload/routes.h"
 #include "runtime/json/json.h"
+#include "runtime/backoff.h"
 
 #define ROOT "/managed-ledgers"
 #define DOMAIN "/persistent"
 
 // The root, a tenant, the cluster of a v1 name, a namespace, its topics.
-enum { DEPTH = 5, RETRY_MS = 5000 };
+enum { DEPTH = 5 };
 
 void offload_custody_follow_rows(struct offload_storage *storage,
                                  const struct offload_settings *settings,
@@ -70,7 +71,7 @@ static bool has_answer(struct walk *self, rt_err err) {
     if (self->storage->closed || err == RT_ECANCELED)
         walk_end(self);
     else if (err == RT_ETIMEDOUT)
-        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->retry, RT_RETRY_LONG);
     else
         return true;
     return false;
@@ -161,7 +162,7 @@ static void walk_begin(struct walk *self) {
     self->step = walk_begin;
     if (custody->state == OFFLOAD_CUSTODY_HELD && json_object_get(custody->record, "lineage"))
         return folder_list(self);
-    rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->retry, RT_RETRY_LONG);
 }
 
 static void retry_fire(struct rt_timer *timer) {

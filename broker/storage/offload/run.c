@@ -9,8 +9,9 @@
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { COMPLETE_TRIES = 10, PAUSE_FIRST_MS = 500, PAUSE_MAX_MS = 60000 };
+enum { COMPLETE_TRIES = 10 };
 
 // An attempt to offload one ledger. It outlives its run if that is canceled while the store is
 // busy, so that a topic can be closed at once; then it deletes what it has written.
@@ -279,9 +280,7 @@ static void on_completed(struct managed_op *op, rt_err err) {
     struct offload_attempt *attempt = run->attempt;
     bool is_lost = err == RT_ELOCKED || err == RT_ECLOSED;
     if (err && !is_lost && ++run->tries < COMPLETE_TRIES && !run->is_canceled) {
-        uint64_t pause_ms = (uint64_t)PAUSE_FIRST_MS << run->tries;
-        return rt_timer_after(&run->again,
-                              (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS) * RT_NS_PER_MS);
+        return rt_timer_backoff(&run->again, RT_RETRY_NORMAL, run->tries);
     }
     if (is_lost) error_note(run, err, "another broker owns the topic now", true);
     if (is_lost) return attempt_compare(attempt);

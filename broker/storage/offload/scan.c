@@ -9,12 +9,13 @@
 #include "broker/storage/offload/upload.h"
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/digest/siphash.h"
+#include "runtime/backoff.h"
 
 // Objects that are examined at a time, and the time for one page of the store. A worker that has
 // begun when the time is over goes on for as long as the store repeats its request.
 enum { WORKERS = 16, PAGE_MS = 20000 };
 // The orphans of a page wait together for a standby, for so many further passes.
-enum { PASSES_MAX = 5, PASS_PAUSE_MS = 1000 };
+enum { PASSES_MAX = 5 };
 
 struct worker {
     struct offload_scan *scan;
@@ -185,7 +186,7 @@ static void on_metadata(struct object_get *get, rt_err err) {
 static void workers_drop(struct offload_scan *scan) {
     if (--scan->workers) return;
     if (scan->awaits_standby && !scan->is_late && scan->passes++ < PASSES_MAX)
-        return rt_timer_after(&scan->again, PASS_PAUSE_MS * RT_NS_PER_MS);
+        return rt_timer_retry(&scan->again, RT_RETRY_NORMAL);
     rt_timer_cancel(&scan->deadline);
     offload_storage_drop(scan->context->offload);
     scan->done(scan, RT_OK);

@@ -11,8 +11,9 @@
 #include "broker/storage/offload/pin.h"
 #include "broker/storage/offload/tiered_internal.h"
 #include "runtime/digest/siphash.h"
+#include "runtime/backoff.h"
 
-enum { PAUSE_FIRST_MS = 10000, PAUSE_MAX_MS = 3600 * 1000, TRIES = 48, LEFTOVERS_MAX = 10000 };
+enum { TRIES = 48, LEFTOVERS_MAX = 10000 };
 enum { PIN_TIMEOUT_MS = 2000 };
 // A long wait for a standby is left to the sweep, which looks at the topic again before it deletes.
 enum { STANDBY_TRIES = 4 };
@@ -227,9 +228,7 @@ static void on_left_deleted(struct erasing *self, rt_err err) {
     if (!err || err == RT_ELOCKED) return leftover_end(self, true);
     if (++self->tries == TRIES || self->storage->closed) return leftover_end(self, false);
     if (self->awaits_standby && self->tries >= STANDBY_TRIES) return leftover_end(self, true);
-    uint64_t pause_ms = self->tries < 10 ? (uint64_t)PAUSE_FIRST_MS << self->tries : PAUSE_MAX_MS;
-    rt_timer_after(&self->again,
-                   (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS) * RT_NS_PER_MS);
+    rt_timer_backoff(&self->again, RT_RETRY_LONG, self->tries + 2);
 }
 
 static void again_fire(struct rt_timer *timer) {
@@ -251,5 +250,5 @@ void offload_tiered_erase_later(const struct managed_source_erase *erase) {
     rt_timer_init(&self->again, storage->loop, again_fire, "offload.erase_later");
     if (!self->routes[0].route.store || storage->closed || storage->leftover_count > LEFTOVERS_MAX)
         return leftover_end(self, false);
-    rt_timer_after(&self->again, PAUSE_FIRST_MS * RT_NS_PER_MS);
+    rt_timer_backoff(&self->again, RT_RETRY_LONG, 2);
 }

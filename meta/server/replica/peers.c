@@ -6,13 +6,12 @@
 
 #include "runtime/tls/tls_failure.h"
 #include "runtime/tls/tls_trust.h"
+#include "runtime/backoff.h"
 
 enum {
     URL_SIZE = RAFT_ADDRESS_SIZE + 24,
     LENGTH_SIZE = 4,
     QUEUE_MAX = 64 << 20,
-    RETRY_MIN_MS = 50,
-    RETRY_MAX_MS = 1000,
     INCOMING_MAX = 256,
     STRANGERS_MAX = 32,
     PULSE_MS = 1000,
@@ -27,7 +26,7 @@ struct peer {
     char address[RAFT_ADDRESS_SIZE];
     struct rt_conn conn;
     struct rt_timer retry;
-    unsigned retry_ms;
+    unsigned failures;    // of connections, in a row
     unsigned unanswered;  // pings since its last frame on this connection
     bool open;
     bool dialing;  // from connecting until on_closed
@@ -135,7 +134,7 @@ static void peer_on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     conn_send(conn, PUTS_FRAME);
     peer->established_ms = rt_machine_wall_ns(rt_loop_machine(conn->loop)) / RT_NS_PER_MS;
     peer->sent = 0;
-    peer->retry_ms = RETRY_MIN_MS;
+    peer->failures = 0;
     peer->announced = false;
     rt_log_info("meta", "connected to a peer peer=%llu address=%s", (unsigned long long)peer->id,
                 rt_conn_peer(conn));
@@ -162,8 +161,7 @@ static void peer_on_closed(struct rt_conn *conn, rt_err why) {
     if (peers->closing || is_stranger(peer)) {
         peer_free(peer);
     } else {
-        rt_timer_after(&peer->retry, peer->retry_ms * RT_NS_PER_MS);
-        peer->retry_ms = peer->retry_ms * 2 > RETRY_MAX_MS ? RETRY_MAX_MS : peer->retry_ms * 2;
+        rt_timer_backoff(&peer->retry, RT_RETRY_CONNECT, ++peer->failures);
     }
     if (was_greeted && !peers->closing) peers->options.events->lost(peers->options.events, id);
     maybe_closed(peers);
@@ -219,7 +217,6 @@ static struct peer *peer_new(struct meta_peers *peers, uint64_t id) {
     struct peer *peer = RT_NEW(struct peer);
     peer->peers = peers;
     peer->id = id;
-    peer->retry_ms = RETRY_MIN_MS;
     rt_timer_init(&peer->retry, peers->loop, peer_retry, "meta.peer");
     rt_list_push_back(&peers->peers, &peer->link);
     return peer;

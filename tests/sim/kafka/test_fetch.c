@@ -187,7 +187,8 @@ Test(sim_kafka_fetch, repeated_fetches_behind_the_end_write_the_record_at_a_boun
     const uint64_t begin_ns = rt_sim_now(cluster.world.sim);
     for (unsigned i = 0; i < 20; i++) cr_assert_str_eq(reading_from(2), "error 1");
     const uint64_t passed_ms = (rt_sim_now(cluster.world.sim) - begin_ns) / RT_NS_PER_MS;
-    cr_expect_leq((uint64_t)(record_version() - version), passed_ms / MANAGED_PROOF_PAUSE_MS + 2);
+    cr_expect_leq((uint64_t)(record_version() - version),
+                  passed_ms / MANAGED_PROOF_INTERVAL_MS + 2);
     reading_close();
 }
 

@@ -178,7 +178,7 @@ Test(sim_fetch, many_starts_behind_the_end_cause_few_writes_of_the_record) {
         cr_assert(all[i].is_refused && all[i].fetch.is_out_of_range, "%s", all[i].why);
     }
     const int32_t writes = record_version() - version;
-    cr_expect(writes > 1 && writes <= FETCHES * PAUSE_MS / MANAGED_PROOF_PAUSE_MS + 1, "%d",
+    cr_expect(writes > 1 && writes <= FETCHES * PAUSE_MS / MANAGED_PROOF_INTERVAL_MS + 1, "%d",
               writes);
     cluster_close();
 }

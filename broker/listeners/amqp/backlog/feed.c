@@ -5,11 +5,12 @@
 #include "broker/listeners/amqp/core/tenants.h"
 #include "broker/service/handles/subscriber.h"
 #include "runtime/hash.h"
+#include "runtime/backoff.h"
 
 // A backlog recalls more entries of its former owner than can be under way.
 enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
 enum { ASKING_MS = 50 };
-enum { RETRY_MS = 1000, START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
+enum { START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
 
 struct transfer {
     struct transfer_key {
@@ -77,7 +78,7 @@ static void on_appended(struct amqp_append_tag *tag, rt_err err) {
         return broker_subscriber_ack(self->subscriber, &transfer->id, &transfer->ack);
     if (err == RT_EREFUSED && self->is_subscribed)
         broker_subscriber_give_back(self->subscriber, &transfer->id);
-    if (err) rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+    if (err) rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     transfer_end(transfer, !err);
 }
 
@@ -129,7 +130,9 @@ static bool other_region_moves(struct amqp_feed *self, const struct broker_messa
     if (err == RT_ENOTFOUND) return false;
     if (err) {
         broker_subscriber_give_back(self->subscriber, &source->id);
-        rt_timer_after(&self->pause, (err == RT_EBUSY ? ASKING_MS : RETRY_MS) * RT_NS_PER_MS);
+        rt_timer_after(&self->pause, err == RT_EBUSY
+                                         ? ASKING_MS * RT_NS_PER_MS
+                                         : rt_retry_ns(self->pause.loop, RT_RETRY_NORMAL, 1));
     } else {
         broker_subscriber_ack(self->subscriber, &source->id, NULL);
     }
@@ -162,7 +165,7 @@ static void subscriber_close(struct amqp_feed *self) {
     if (self->subscriber) broker_subscriber_close(self->subscriber, NULL);
     self->subscriber = NULL;
     self->is_subscribed = false;
-    rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
 }
 
 static void on_ended(struct broker_subscriber_owner *owner,

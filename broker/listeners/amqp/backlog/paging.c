@@ -12,6 +12,7 @@
 #include "broker/listeners/amqp/topology/record.h"
 #include "broker/service/backlogs/spill.h"
 #include "runtime/exact_slab.h"
+#include "runtime/backoff.h"
 
 enum {
     PAGE_FOOTPRINT = 512 << 10,
@@ -20,8 +21,7 @@ enum {
     WORTH_WRITING_BYTES = 64 << 10,
     REPLY_BYTES = 4 << 10,  // An empty queue takes so much beyond geminga.amqpMemoryQueuesBytes.
     REVIEW_MS = 100,
-    IDLE_MS = 1000,
-    RETRY_MS = 1000
+    IDLE_MS = 1000
 };
 
 struct memory_page {
@@ -242,7 +242,7 @@ void amqp_paging_check(struct memory_backlog *memory) {
 
 static void failure_note(struct memory_backlog *memory, struct rt_timer *pause, const char *verb,
                          rt_err err) {
-    rt_timer_after(pause, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(pause, RT_RETRY_NORMAL);
     if (memory->paging.has_warned) return;
     memory->paging.has_warned = true;
     rt_log_warn("amqp", "a queue in memory cannot %s storage %.*s err=%s", verb,

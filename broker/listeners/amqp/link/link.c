@@ -3,10 +3,9 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "runtime/backoff.h"
+
 enum {
-    PAUSE_STEP_MS = 5,
-    // A link has to be back well before a new owner stops waiting for its claims.
-    PAUSE_MAX_MS = AMQP_GRACE_MS_MIN / 2,
     // A move causes a few failures, which are not worth a warning.
     FAILURES_PER_WARNING = 30,
     IDLE_TICKS = 15,
@@ -55,7 +54,6 @@ static void link_lose_queue(struct amqp_link *link) {
 
 static void link_pause(struct amqp_link *link, const char *why) {
     const struct amqp_queue_address *queue = &link->destination->address;
-    uint64_t pause_ms = (uint64_t)link->failures * link->failures * PAUSE_STEP_MS;
     if (link->state == AMQP_LINK_ATTACHED)
         amqp_count(link->links->server, AMQP_STATISTIC_LINK_BREAKS, 1);
     if (++link->failures % FAILURES_PER_WARNING == 0 &&
@@ -67,7 +65,9 @@ static void link_pause(struct amqp_link *link, const char *why) {
             (int)link->destination->topic.size, (const char *)link->destination->topic.data, why);
     link->state = AMQP_LINK_PAUSED;
     amqp_pipe_close(&link->pipe, true);
-    rt_timer_after(&link->step, (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS) * RT_NS_PER_MS);
+    // A link has to be back well before a new owner stops waiting for its claims.
+    assert(RT_RETRY_FAST.max_ms <= AMQP_GRACE_MS_MIN / 2);
+    rt_timer_backoff(&link->step, RT_RETRY_FAST, link->failures);
 }
 
 static void on_found(struct amqp_search *search, enum amqp_search_result result) {

@@ -4,8 +4,9 @@
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
 #include "runtime/text/comma_list.h"
+#include "runtime/backoff.h"
 
-enum { DELETE_PAUSE_MS = 200, DELETE_TRIES_MAX = 50 };
+enum { DELETE_TRIES_MAX = 50 };
 
 struct deletion {
     struct amqp_call *call;
@@ -70,7 +71,7 @@ static void on_namespace_deleted(struct amqp_scope *scope,
                                  const struct broker_manage_result *result) {
     struct deletion *deletion = scope->call->state;
     if (result->error == BROKER_MANAGE_IN_USE && ++deletion->tries < DELETE_TRIES_MAX)
-        return deletion_pause(deletion, DELETE_PAUSE_MS);
+        return deletion_pause(deletion, RT_RETRY_SHORT.first_ms);
     if (result->error)
         amqp_call_refuse(scope->call, 503,
                          "the queues were deleted, but the namespace %s was not: %s", scope->space,

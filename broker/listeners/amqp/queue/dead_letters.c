@@ -9,13 +9,13 @@
 #include "broker/listeners/amqp/topology/route.h"
 #include "broker/service/identity/further.h"
 #include "runtime/digest/siphash.h"
+#include "runtime/backoff.h"
 
 enum {
     LETTERS_MAX = 512,  // under way
     LETTER_BYTES_MAX = 4 << 20,
     // Refused publishes cannot wait in the backlog, so they may exceed the limits above.
     REFUSED_BYTES_MAX = 16 << 20,
-    RETRY_MS = 1000,
     ORIGIN_WAIT_MS = 20,
     // So many failed messages are tried in each round, and two more for each success among them.
     RETRY_PROBES = 32,
@@ -68,7 +68,8 @@ static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct amqp_dead_letters *letters = rt_container_of(sync, struct amqp_dead_letters, sync);
     if (err) {
         letters->syncing_number = letters->synced_number;
-        letters->sync_retry_ns = amqp_queue_now_ns(letters->queue) + RETRY_MS * RT_NS_PER_MS;
+        letters->sync_retry_ns =
+            amqp_queue_now_ns(letters->queue) + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
     }
     letters->synced_number = letters->syncing_number;
     amqp_queue_wake(letters->queue);
@@ -180,7 +181,8 @@ static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *tak
     const struct amqp_queue_address *address = &queue->definition->address;
     uint64_t now_ns = amqp_queue_now_ns(queue);
     qsort(taken->copies->queues, taken->copies->count, sizeof(uint64_t), ids_compare);
-    if (rt_list_is_empty(&letters->failed)) letters->retry_ns = now_ns + RETRY_MS * RT_NS_PER_MS;
+    if (rt_list_is_empty(&letters->failed))
+        letters->retry_ns = now_ns + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
     rt_list_push_back(&letters->failed, &taken->link);
     if (amqp_taken_awaits_region(taken)) return;
     if (is_first_failure) amqp_taken_keep_dead(letters->queue);
@@ -408,7 +410,7 @@ void amqp_dead_letters_send(struct amqp_queue *queue) {
     if (!queue->taken.dead && !queue->dead_letters) return;
     struct amqp_dead_letters *letters = letters_of(queue);
     if (!rt_list_is_empty(&letters->failed) && amqp_queue_await(queue, letters->retry_ns)) {
-        letters->retry_ns = amqp_queue_now_ns(queue) + RETRY_MS * RT_NS_PER_MS;
+        letters->retry_ns = amqp_queue_now_ns(queue) + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
         failed_retry(letters, RETRY_PROBES);
     }
     while (letters_may_begin(queue) && window_has_room(letters) &&

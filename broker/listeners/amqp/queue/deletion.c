@@ -2,8 +2,9 @@
 
 #include "broker/listeners/amqp/queue/dead_letters.h"
 #include "broker/listeners/amqp/topology/change.h"
+#include "runtime/backoff.h"
 
-enum { DEAD_LETTERS_TIMEOUT_MS = 5000, RETRY_MS = 1000 };
+enum { DEAD_LETTERS_TIMEOUT_MS = 5000 };
 
 struct waiter {
     struct rt_list link;
@@ -38,7 +39,7 @@ static void deletion_finish(struct amqp_queue *queue, enum amqp_queue_result res
 }
 
 static void deletion_give_up(struct amqp_queue *queue) {
-    queue->spared_until_ns = amqp_queue_now_ns(queue) + RETRY_MS * RT_NS_PER_MS;
+    queue->spared_until_ns = amqp_queue_now_ns(queue) + rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
     deletion_finish(queue, AMQP_QUEUE_FAILED);
     amqp_queue_wake(queue);
 }
@@ -96,7 +97,7 @@ static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     if (!backlog->kind->note_unused) return is_due;
     const bool is_unused = is_due || (queue->definition->is_auto_delete && queue_is_unused(queue));
     if (backlog->kind->note_unused(backlog, is_unused, is_due)) return true;
-    if (is_due) amqp_queue_wake_after(queue, RETRY_MS);
+    if (is_due) amqp_queue_wake_after(queue, RT_RETRY_NORMAL.first_ms);
     return false;
 }
 

@@ -18,9 +18,9 @@
 #include "proto/amqp/tables.h"
 #include "runtime/hash.h"
 #include "runtime/machine.h"
+#include "runtime/backoff.h"
 
 enum {
-    RETRY_MS = 1000,
     // So many failed messages are tried in each round, and two more for each success among them.
     RETRY_PROBES = 32,
     TURN_MESSAGES = 512,
@@ -164,7 +164,7 @@ static void attempt_end(struct transfer *transfer) {
         return;
     }
     rt_list_push_back(&inlet->failed, &transfer->link);
-    if (!rt_timer_is_armed(&inlet->retry)) rt_timer_after(&inlet->retry, RETRY_MS * RT_NS_PER_MS);
+    if (!rt_timer_is_armed(&inlet->retry)) rt_timer_retry(&inlet->retry, RT_RETRY_NORMAL);
     transfer->call->stalled(transfer->call);
 }
 
@@ -265,7 +265,7 @@ static void failed_retry(struct inlet *inlet, unsigned count) {
 static void on_retry(struct rt_timer *timer) {
     struct inlet *inlet = rt_container_of(timer, struct inlet, retry);
     failed_retry(inlet, RETRY_PROBES);
-    if (!rt_list_is_empty(&inlet->failed)) rt_timer_after(timer, RETRY_MS * RT_NS_PER_MS);
+    if (!rt_list_is_empty(&inlet->failed)) rt_timer_retry(timer, RT_RETRY_NORMAL);
 }
 
 // ROUTING
@@ -323,7 +323,7 @@ static uint64_t transfer_route(struct transfer *transfer) {
     transfer->targets = rt_alloc_zero(route.count, sizeof(*transfer->targets));
     transfer->target_count = route.count;
     if (!targets_admit(transfer, &route))
-        return rt_loop_now(inlet->pause.loop) + RETRY_MS * RT_NS_PER_MS;
+        return rt_loop_now(inlet->pause.loop) + rt_retry_ns(inlet->pause.loop, RT_RETRY_NORMAL, 1);
     if (!transfer->is_retry) amqp_route_count(&route);
     transfer->has_choice = route.has_choice && transfer->letter.identity;
     for (size_t i = 0; i < route.count; i++) {
@@ -380,7 +380,7 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
     if (!err || err == RT_ENOTFOUND) return inlet_wake(inlet);
     if (!inlet->devices->server->is_stopping)
         warn(inlet, "waits for the bindings of its vhost", rt_bytes_of(rt_err_text(err)));
-    rt_timer_after(&inlet->pause, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&inlet->pause, RT_RETRY_NORMAL);
 }
 
 static void on_gone(struct amqp_vhost_hold *hold) {

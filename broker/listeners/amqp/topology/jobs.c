@@ -10,11 +10,11 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/service/backlogs/removal.h"
 #include "broker/service/queue_names.h"
+#include "runtime/backoff.h"
 
 enum { WRITES_MAX = 256, PLANS_PER_TURN = 256, JOB_WRITES_MAX = 32, TIMEOUT_MS = 60000 };
 // A repeated declare or bind is answered from the model if its sync takes longer.
 enum { REPEAT_TIMEOUT_MS = 3000 };
-enum { CHECK_PAUSE_MS = 200 };
 
 static struct amqp_job *job_of(struct rt_list *node) {
     return rt_container_of(node, struct amqp_job, progress.link);
@@ -232,7 +232,7 @@ static void on_topic_checked(struct broker_remote_call *call, const struct broke
     keeper->write_count--;
     if (refusal && amqp_wait_is_over(keeper->server, job->progress.since_ns))
         return job_fail(job, RT_EUNREACHABLE);
-    if (refusal) return rt_timer_after(&job->progress.pause, CHECK_PAUSE_MS * RT_NS_PER_MS);
+    if (refusal) return rt_timer_retry(&job->progress.pause, RT_RETRY_SHORT);
     job->progress.is_name_free = !answer.size;
     if (job->progress.is_name_free) return job_move(job, &keeper->runnable);
     proto_amqp_error_set(&job->error, PROTO_AMQP_PRECONDITION_FAILED,

@@ -15,7 +15,7 @@ enum {
     ROUNDS_PER_METERING = 15,
     LOOKUP_LIMIT_MS = 2000,
     VISITS_PER_BATCH = 1000,
-    BATCH_PAUSE_MS = 20,
+    BATCH_DELAY_MS = 20,
     DISCARDS_MAX = 1000  // under way
 };
 
@@ -158,7 +158,7 @@ static struct visit *visit_pop(struct rt_list *visits) {
 
 static void batch_end(struct amqp_walk *walk) {
     uint64_t pause_ms = walk->lists ? SOON_MS : ROUND_MS;
-    if (!rt_list_is_empty(&walk->planned)) pause_ms = BATCH_PAUSE_MS;
+    if (!rt_list_is_empty(&walk->planned)) pause_ms = BATCH_DELAY_MS;
     rt_free(walk->lookup.topics);
     rt_timer_after(&walk->timer, pause_ms * RT_NS_PER_MS);
     walk_free_if_done(walk);

@@ -5,6 +5,7 @@
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/listeners/kafka/assigned/conversion.h"
 #include "broker/listeners/kafka/assigned/plan.h"
+#include "runtime/backoff.h"
 
 enum {
     REVIEW_MS = 500,
@@ -12,12 +13,11 @@ enum {
     LOOKUP_MS_PER_TOPIC = 2,
     UNSETTLED_INTERVAL_MS = 500,  // of a member that waits for partitions
     // A pause after each plan lets the changes of a large group share the next one.
-    PLAN_PAUSE_NS_PER_ITEM = 10000,
-    PLAN_PAUSE_MAX_MS = 5000,
+    PLAN_INTERVAL_NS_PER_ITEM = 10000,
+    PLAN_INTERVAL_MAX_MS = 5000,
     // The members of a larger group match their patterns less often than they send heartbeats.
     MATCHES_PER_INTERVAL = 16,
     WITHHELD_INTERVALS_MAX = 2,
-    DOWNGRADE_RETRY_MS = 10000,
     REMOVALS_MAX = 1000  // in one append
 };
 
@@ -245,8 +245,9 @@ static bool wants_plan(const struct kafka_keeper *self) {
 }
 
 static void plan_renew(struct kafka_keeper *self) {
-    uint64_t pause_ns = kafka_plan_make(&self->roster) * (uint64_t)PLAN_PAUSE_NS_PER_ITEM;
-    if (pause_ns > PLAN_PAUSE_MAX_MS * RT_NS_PER_MS) pause_ns = PLAN_PAUSE_MAX_MS * RT_NS_PER_MS;
+    uint64_t pause_ns = kafka_plan_make(&self->roster) * (uint64_t)PLAN_INTERVAL_NS_PER_ITEM;
+    if (pause_ns > PLAN_INTERVAL_MAX_MS * RT_NS_PER_MS)
+        pause_ns = PLAN_INTERVAL_MAX_MS * RT_NS_PER_MS;
     struct rt_arena arena = {0};
     size_t count;
     const struct broker_record *records = kafka_plan_records(&self->roster, &count, &arena);
@@ -286,7 +287,7 @@ static void downgrade_if_due(struct kafka_keeper *self) {
     struct rt_buf value = {0};
     struct downgrade *downgrade = RT_NEW(struct downgrade);
     *downgrade = (struct downgrade){{.done = on_downgraded}, self->group};
-    self->downgrade_due_ns = now_ns(self) + DOWNGRADE_RETRY_MS * RT_NS_PER_MS;
+    self->downgrade_due_ns = now_ns(self) + rt_backoff_max_ns(RT_RETRY_LONG, 1);
     self->is_converting =
         kafka_downgrade_encode(&self->roster, &value) &&
         !coord_group_convert(self->group, KAFKA_GROUP_CLASSIC,

@@ -10,7 +10,7 @@
 #include "broker/service/rpc/retry.h"
 #include "proto/kafka/errors.h"
 
-enum { WORKERS = 32, RETRY_MS = 2000 };
+enum { WORKERS = 32, CALL_TIMEOUT_MS = 2000 };
 
 // Asks the owner of one partition after the other.
 struct worker {
@@ -86,7 +86,7 @@ static void worker_go(struct worker *worker) {
             .remote = {.handler = BROKER_MIRROR_AWAITED,
                        .topic = kafka_topic_partition_name(found, index, &arena).full,
                        .bytes = self->mirror},
-            .retry_ms = RETRY_MS,
+            .retry_ms = CALL_TIMEOUT_MS,
             .done = on_answer};
         self->has_asked = true;
         broker_retried_call_start(self->request->server->service, &worker->call);

@@ -38,7 +38,7 @@ int32_t kafka_leader_epoch(const struct kafka_server *server, int64_t owner_epoc
 // another cluster, may know a higher epoch than the owner's, and would ignore all Metadata. It
 // shows that by asking again and again.
 
-enum { STREAK_PAUSE_S = 20, AHEAD_MAX_S = 10, ASKING_MAX_S = 60 };
+enum { STREAK_GAP_S = 20, AHEAD_MAX_S = 10, ASKING_MAX_S = 60 };
 
 struct streak {
     uint64_t first_ns, last_ns;
@@ -58,7 +58,7 @@ static struct conn_streaks *streaks_of(struct kafka_conn *conn) {
 // metadata service may itself be outdated, so that time does not count.
 static uint64_t streak_extend(struct streak *streak, const struct kafka_server *server) {
     uint64_t now_ns = rt_loop_now(server->loop);
-    if (!streak->last_ns || now_ns - streak->last_ns > STREAK_PAUSE_S * RT_NS_PER_S ||
+    if (!streak->last_ns || now_ns - streak->last_ns > STREAK_GAP_S * RT_NS_PER_S ||
         broker_service_lacks_metadata(server->service))
         streak->first_ns = now_ns;
     streak->last_ns = now_ns;

@@ -8,10 +8,10 @@
 #include "broker/service/transactions/calls.h"
 #include "broker/service/transactions/outcomes.h"
 #include "proto/kafka/errors.h"
+#include "runtime/backoff.h"
 
 enum {
     TIMEOUT_MS = 3000,  // of a job that waits; its client then repeats it
-    RETRY_MS = 250,
     TIMEOUT_MIN_MS = 1000,  // leaves the time to open a transaction
     OVERDUE_MS = 10000      // after the time-out, by which Pulsar's coordinator should have acted
 };
@@ -263,7 +263,7 @@ static void on_ended(struct service_txn_call *call, const struct broker_refusal 
     rt_timer_after(&work->step, 0);
     state->is_settled = is_over && !kafka_txn_lacks_outcome(&state->record);
     if (state->is_settled) return;
-    work->next_ending_ns = now_ns(work) + RETRY_MS * RT_NS_PER_MS;
+    work->next_ending_ns = now_ns(work) + rt_backoff_max_ns(RT_RETRY_SHORT, 1);
     if (!refusal || (is_over && is_overdue(work->ids, &state->record)))
         outcome_assume(work, !refusal && work->ending_commits);
 }
@@ -326,7 +326,7 @@ static void step_fire(struct rt_timer *timer) {
     }
     if (!rt_list_is_empty(&work->queue) || has_to_end(work->ids, &work->id->state)) {
         ending_start(work);
-        rt_timer_after(timer, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_after(timer, rt_backoff_max_ns(RT_RETRY_SHORT, 1));
     } else if (!work->is_ending) {
         work_free(work);
     }

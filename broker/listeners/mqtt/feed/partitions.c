@@ -2,16 +2,17 @@
 
 #include "broker/service/manage/manage.h"
 #include "broker/service/queue_names.h"
+#include "runtime/backoff.h"
 
 // A topic without partitions has no record to watch, so a missing topic is looked for regularly.
-enum { ATTEMPT_GAP_MS = 100, RETRY_MS = 500, MISSING_RETRY_MS = 2000 };
+enum { ATTEMPT_GAP_MS = 100 };
 
 static void attempt_fail(struct mqtt_partitions *self, const char *why) {
     RT_IGNORE(rt_why_set(&self->failure, RT_EIO, "%s", why));
     if (rt_log_allows(&self->service->log_limit, "mqtt"))
         rt_log_warn("mqtt", "a data topic is not available topic=%.*s why=%s", (int)self->full.size,
                     (const char *)self->full.data, why);
-    rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->timer, RT_RETRY_SHORT);
 }
 
 // CREATING. The request cannot be cancelled, so it may outlive its owner.
@@ -81,7 +82,7 @@ static void on_resolved(struct broker_partitions_query *query, rt_err err) {
     self->state = err ? MQTT_TOPIC_MISSING : MQTT_TOPIC_FOUND;
     self->count = self->watch.partitions = err ? 0 : query->partitions;
     RT_IGNORE(rt_why_set(&self->failure, err, "%s", err ? "The topic does not exist" : ""));
-    if (err) rt_timer_after(&self->timer, MISSING_RETRY_MS * RT_NS_PER_MS);
+    if (err) rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
     if (self->count && !self->watch.changed) {
         self->watch.changed = on_grown;
         broker_partitions_watch_start(&self->watch, self->service, &self->name);

@@ -2,6 +2,7 @@
 #include "broker/listeners/mqtt/groups/state.h"
 #include "broker/service/handles/subscriber.h"
 #include "proto/mqtt/names.h"
+#include "runtime/backoff.h"
 
 enum {
     // A partition sends ahead as many messages as the device's window has, within these limits.
@@ -9,7 +10,6 @@ enum {
     CREDITS_MAX = 1000,
     STALL_MS = 200,  // a member that takes nothing for this time gives these messages back
     ACK_DELAY_MS = 5,
-    ADMISSION_RETRY_MS = 1000,
     DECLINE_DELAY_MS = 1000
 };
 
@@ -290,7 +290,7 @@ static void inlet_ensure(void *context, const char *partition) {
     if (!inlet || inlet->number != member->group->number) {
         if (inlet) inlet_retire(inlet);
         if (!mqtt_budget_admits_consumer(budget_of(member)))
-            return rt_timer_after(&member->retry, ADMISSION_RETRY_MS * RT_NS_PER_MS);
+            return rt_timer_retry(&member->retry, RT_RETRY_NORMAL);
         inlet = rt_alloc_zero(1, sizeof(*inlet) + size + 1);
         memcpy(inlet->partition, partition, size + 1);
         inlet->member = member;

@@ -15,7 +15,7 @@ enum {
     BATCH_SIZE = 256 << 10,
 };
 
-static const struct rt_backoff backoff = {.first_ms = 20, .max_ms = 300};
+
 
 void mqtt_uplink_stop(struct mqtt_uplink *uplink) {
     uplink->all->caller.abandon(&uplink->open);
@@ -137,8 +137,7 @@ void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard) {
     if (uplink->state != MQTT_UPLINK_STOPPED) return;
     uplink->shard = shard;
     uplink->state = MQTT_UPLINK_WAITING;
-    rt_timer_after(&uplink->timer,
-                   rt_backoff_ns(backoff, uplink->failures, rt_loop_random(uplink->timer.loop)));
+    rt_timer_backoff(&uplink->timer, RT_RETRY_FAST, uplink->failures);
 }
 
 void mqtt_uplink_init(struct mqtt_uplink *uplink, struct mqtt_uplinks *all) {

@@ -5,13 +5,13 @@
 
 #include "broker/listeners/mqtt/log/internal.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
     ROUND_BYTES = 2 << 20,
     READS_MAX = 16,  // at the same time
     RUN_ENTRIES = 16,
-    RUN_GAP_ENTRIES = 2,
-    RETRY_MS = 200
+    RUN_GAP_ENTRIES = 2
 };
 
 struct mqtt_loading {
@@ -71,8 +71,7 @@ static void loading_finish(struct mqtt_loading *self) {
     if (load && !is_whole) {
         self->is_in_round = false;
         rt_list_push_back(&loads->failed, &self->link);
-        if (!rt_timer_is_armed(&loads->retry))
-            rt_timer_after(&loads->retry, RETRY_MS * RT_NS_PER_MS);
+        if (!rt_timer_is_armed(&loads->retry)) rt_timer_retry(&loads->retry, RT_RETRY_SHORT);
         return;
     }
     if (load) {

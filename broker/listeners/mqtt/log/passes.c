@@ -12,7 +12,7 @@ enum {
     CHECK_MS = 2000,
     // A pass may write to the metadata service. The next one waits this long, unless the log grows
     // by HASTE times `pass_bytes_min`.
-    PAUSE_MS = 10000,
+    INTERVAL_MIN_MS = 10000,
     HASTE = 16,
     // The size of the state is known only from a pass. So after this time there is one if the log
     // has grown by a share of it, which is all that the end of many sessions writes.
@@ -60,7 +60,7 @@ static bool is_due(const struct mqtt_log *log) {
     const struct mqtt_passes *self = &log->passes;
     uint64_t since_ms = (rt_loop_now(log->shard.loop) - self->ended_ns) / RT_NS_PER_MS;
     uint64_t grown = log->batches.grown_bytes;
-    if (since_ms < PAUSE_MS) return false;
+    if (since_ms < INTERVAL_MIN_MS) return false;
     if (self->is_wanted || grown >= growth_max(log, 1) || is_wasteful(log, self->kept_entry))
         return true;
     if (since_ms < REVIEW_MS) return false;

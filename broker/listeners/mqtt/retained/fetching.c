@@ -7,8 +7,9 @@
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/digest/siphash.h"
+#include "runtime/backoff.h"
 
-enum { CALL_BYTES = 256 << 10, RETRY_MS = 200 };
+enum { CALL_BYTES = 256 << 10 };
 
 struct mqtt_fetching {
     struct mqtt_retained_space *space;
@@ -148,7 +149,7 @@ static bool fetching_repeat(struct mqtt_fetching *self) {
     self->count = 0;
     self->count_max = 1;
     self->cut = (struct mqtt_retained_cut){0};
-    self->pause_ms += self->pause_ms < RETRY_MS;
+    self->pause_ms += self->pause_ms < RT_RETRY_SHORT.first_ms;
     rt_timer_after(&self->pause, self->pause_ms * RT_NS_PER_MS);
     return true;
 }
@@ -260,7 +261,7 @@ static void channel_requeue(struct mqtt_retained_channel *self) {
 static void channel_fail(struct mqtt_retained_channel *self) {
     struct rt_list failed;
     broker_remote_call_abandon(&self->call);
-    rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&self->timer, RT_RETRY_SHORT);
     channel_requeue(self);
     rt_list_init(&failed);
     rt_list_splice(&failed, &self->waiting);

@@ -14,12 +14,12 @@
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
     ALLOWANCES_DIVISOR = 4,  // all allowances together are this part of the free memory
     DELETIONS_DIVISOR = 4,   // deletions may take this part of the limit, in addition to it
     STORED_FACTOR = 2,       // messages that are stored already may take this multiple of the limit
-    RETRY_MS = 200,
     ANSWER_BYTES_MAX = 16
 };
 
@@ -187,8 +187,7 @@ static void question_answered(struct broker_remote_call *call, const struct brok
     struct rt_reader r = rt_reader_over(answer);
     bool has_room = rt_read_u8(&r);
     uint64_t allowance = rt_read_varint(&r);
-    if (refusal || rt_reader_failed(&r))
-        return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (refusal || rt_reader_failed(&r)) return rt_timer_retry(&self->retry, RT_RETRY_SHORT);
     *allowance_for(self->space, self->placement) = allowance;
     if (!has_room)
         lack_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED, "retained message was refused");

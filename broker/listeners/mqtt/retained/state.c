@@ -7,7 +7,7 @@
 #include "runtime/log.h"
 
 enum { RECORD_SET = 1, RECORD_CLEAR = 2 };
-enum { SWEEP_PAUSE_MS = 5000, SWEEP_STEP_MS = 100 };
+enum { SWEEP_INTERVAL_MS = 5000, SWEEP_STEP_MS = 100 };
 enum { MICROSECOND_BITS = 32 - BROKER_ORIGIN_BITS };
 #define DELETIONS_KEPT_MAX_MS (UINT64_C(30) * 24 * 3600 * 1000)
 
@@ -122,7 +122,7 @@ static void sweep_fire(struct rt_timer *timer) {
     }
     for (size_t visits = 0; visits < MQTT_RETAINED_VISITS_MAX; visits++) {
         struct mqtt_retained_topic *topic = walk_next(&self->sweep);
-        if (!topic) return rt_timer_after(timer, SWEEP_PAUSE_MS * RT_NS_PER_MS);
+        if (!topic) return rt_timer_after(timer, SWEEP_INTERVAL_MS * RT_NS_PER_MS);
         topic_sweep(self->sweep.space, topic, now_ms);
     }
     rt_timer_after(timer, SWEEP_STEP_MS * RT_NS_PER_MS);

@@ -8,9 +8,9 @@
 #include "broker/names/internal_clients.h"
 #include "broker/service/manage/manage.h"
 #include "broker/service/rpc/remote_wire.h"
+#include "runtime/backoff.h"
 
 enum duty { DUTY_NONE, DUTY_LEADS, DUTY_FOLLOWS };
-enum { RETRY_MS = 2000 };
 
 struct access_cache {
     struct rt_list link;
@@ -38,7 +38,7 @@ static void on_deleted(struct broker_manage_request *request) {
             (int)self->space->name.size, (const char *)self->space->name.data, request->result.why);
     broker_manage_fini(request);
     self->is_deleting = false;
-    if (remains) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (remains) return rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     if (self->engine) mqtt_shard_want_pass(self->engine->shard);
     rt_list_remove(&self->link);
     rt_free(self);

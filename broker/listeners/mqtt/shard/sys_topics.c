@@ -11,7 +11,7 @@
 
 enum {
     ROUND_MS = 10000,  // Mosquitto's sys_interval
-    RETRY_MS = 5000,
+    CALL_TIMEOUT_MS = 5000,
     FIRST_TIMEOUT_MS = 1000,
     TEXT_SIZE = 128
 };
@@ -218,7 +218,7 @@ static void round_begin(struct rt_timer *timer) {
     sys->is_wanted = sys->lacks_answer = false;
     memset(sys->sums, 0, sizeof(sys->sums));
     sys->round = (struct broker_fan_out){.count = served->engine->shard->count,
-                                         .retry_ms = RETRY_MS,
+                                         .retry_ms = CALL_TIMEOUT_MS,
                                          .prepare = call_prepare,
                                          .answered = on_answer,
                                          .done = on_round_done};

@@ -4,7 +4,7 @@
 #include "broker/service/rpc/retry.h"
 #include "proto/rocketmq/message.h"
 
-enum { RETRY_MS = 2000 };
+enum { CALL_TIMEOUT_MS = 2000 };
 
 void rocketmq_mark_append(struct rt_buf *out, const struct rocketmq_mark *mark) {
     struct rt_writer writer = rt_writer_into(out);
@@ -70,7 +70,7 @@ void rocketmq_coordinator_ask(struct rocketmq_request *request, struct rt_bytes 
         .call = {.remote = {.handler = ROCKETMQ_GROUP_HANDLER,
                             .key = coord_group_key(request->conn->space, group, &request->arena),
                             .bytes = rt_buf_bytes(&whole)},
-                 .retry_ms = RETRY_MS,
+                 .retry_ms = CALL_TIMEOUT_MS,
                  .done = on_answer},
         .request = request,
         .done = done};

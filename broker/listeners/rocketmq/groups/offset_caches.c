@@ -210,7 +210,6 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
                       struct rt_bytes answer) {
     static const struct broker_refusal malformed = {BROKER_REASON_NOT_READY,
                                                     "The coordinator's answer is malformed"};
-    static const struct rt_backoff backoff = {.first_ms = 50, .max_ms = 500};
     struct rocketmq_offset_cache *self = rt_container_of(call, struct rocketmq_offset_cache, call);
     struct rt_reader reader = rt_reader_over(answer);
     const uint8_t switches = rt_read_u8(&reader);
@@ -231,8 +230,8 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     visits_end(&self->visits_of_call);
     call->place = refusal ? BROKER_MACHINE_ANYWHERE : call->found;
     if (refusal)
-        self->due_ns = now_ns(self) +
-                       rt_backoff_ns(backoff, ++self->failures, rt_loop_random(self->server->loop));
+        self->due_ns =
+            now_ns(self) + rt_retry_ns(self->server->loop, RT_RETRY_FAST, ++self->failures);
     rt_timer_at(&self->timer, self->due_ns);
 }
 

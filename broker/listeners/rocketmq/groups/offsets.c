@@ -8,7 +8,7 @@
 #include "broker/service/offsets/small_log.h"
 #include "broker/service/rpc/retry.h"
 
-enum { RETRY_MS = 2000 };
+enum { CALL_TIMEOUT_MS = 2000 };
 
 struct offset_request {
     struct rocketmq_exchange exchange;
@@ -70,7 +70,7 @@ static void on_popped(struct rocketmq_sheet *sheet) {
             {.handler = BROKER_MIRROR_AWAITED,
              .topic = rocketmq_queue_name(self->topic, (uint32_t)self->queue, &request->arena).full,
              .bytes = rocketmq_prefixed(prefix, self->exchange.group, &request->arena)},
-        .retry_ms = RETRY_MS,
+        .retry_ms = CALL_TIMEOUT_MS,
         .done = on_mirror};
     broker_retried_call_start(request->server->service, &self->call);
 }

@@ -5,7 +5,7 @@
 #include "broker/service/leases/remote.h"
 #include "broker/service/rpc/fan_out.h"
 
-enum { CONCURRENCY = 32, RETRY_MS = 2000 };
+enum { CONCURRENCY = 32, CALL_TIMEOUT_MS = 2000 };
 
 struct fanout {
     struct rocketmq_sheet *sheet;
@@ -60,7 +60,7 @@ void rocketmq_pop_fanout_start(struct rocketmq_sheet *sheet, struct rt_bytes gro
                             .done = done,
                             .fan_out = {.count = sheet->count,
                                         .concurrency = CONCURRENCY,
-                                        .retry_ms = RETRY_MS,
+                                        .retry_ms = CALL_TIMEOUT_MS,
                                         .prepare = call_prepare,
                                         .answered = on_answered,
                                         .done = on_fanout_done}};

@@ -8,7 +8,7 @@
 #include "proto/decimal.h"
 #include "runtime/digest/sha256.h"
 
-enum { ROUND_MS = 5000, PAUSE_MS = 250 };  // the usual and the least time between rounds
+enum { ROUND_MS = 5000, ROUND_MIN_MS = 250 };  // the usual and the least time between rounds
 
 // THE TABLE
 
@@ -135,7 +135,7 @@ static void on_listed(struct broker_staging_list *list, rt_err err) {
 static void round_begin(struct rt_timer *timer) {
     struct rocketmq_halves *self = rt_container_of(timer, struct rocketmq_halves, timer);
     self->round++;
-    self->next_round_ns = rt_loop_now(timer->loop) + PAUSE_MS * RT_NS_PER_MS;
+    self->next_round_ns = rt_loop_now(timer->loop) + ROUND_MIN_MS * RT_NS_PER_MS;
     self->is_listing = true;
     self->is_wanted = false;
     rt_list_splice(&self->served_waits, &self->waits);

@@ -6,7 +6,7 @@
 #include "runtime/digest/crc32c.h"
 #include "runtime/hash.h"
 
-enum { MEMOS = 64, MEMO_MS = 5000, SETTLE_RETRY_MS = 10000 };
+enum { MEMOS = 64, MEMO_MS = 5000, SETTLE_TIMEOUT_MS = 10000 };
 
 // PERMISSIONS
 
@@ -115,6 +115,6 @@ void rocketmq_popper_settle(const struct rocketmq_popper *popper, uint32_t queue
                                              .settlement_count = 1};
     broker_lease_call_prepare(rocketmq_queue_name(popper->topic, queue, arena).full, &order, arena,
                               &call->remote);
-    call->retry_ms = SETTLE_RETRY_MS;
+    call->retry_ms = SETTLE_TIMEOUT_MS;
     broker_retried_call_start(popper->request->server->service, call);
 }

@@ -15,7 +15,7 @@ enum {
     INTERVALS_MAX = 10,    // after which an unacknowledged check is repeated
     OUTCOMES_MAX = 1000000,
     CARRY_MIN = 50000,  // entries behind an open message before it is carried forward
-    AGAIN_MS = 1000,
+    RECHECK_MS = 1000,
     // Clients that were waiting for the topic send their messages again. The outcomes are kept for
     // them, however long the topic was away.
     RESEND_MS = 60000
@@ -180,7 +180,7 @@ static void due_pick(struct broker_halves *self, struct half_item *item, uint64_
     bool parks = is_old || (has_checker && item->checks >= self->settings.checks_max);
     if (!parks && !is_unanswered && !*room)
         return half_items_line_up(items, item, HALF_LINE_UNASKED, prepared_ms(item));
-    half_items_line_up(items, item, HALF_LINE_CHECKS, now_ms + AGAIN_MS);
+    half_items_line_up(items, item, HALF_LINE_CHECKS, now_ms + RECHECK_MS);
     if (item->stores_verdict || item->stores_copy) return;
     if (!parks && !is_unanswered) --*room;
     copying->picks[copying->count++] =
@@ -274,7 +274,7 @@ static uint64_t next_pick_ms(const struct broker_halves *self, uint64_t now_ms) 
     if (self->carry_last || (unasked && room_for_checks(self))) return now_ms;
     if (!unasked) return next_ms;
     // Nothing reports that a checker has acknowledged its backlog.
-    if (staging_checkers(self)) next_ms = earlier(next_ms, now_ms + AGAIN_MS);
+    if (staging_checkers(self)) next_ms = earlier(next_ms, now_ms + RECHECK_MS);
     return earlier(next_ms, parking_ms(self, unasked));
 }
 

@@ -3,10 +3,10 @@
 #include "broker/parts/queues/priorities/level_record.h"
 #include "broker/parts/queues/shared/side_log.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // The next owner of the topic has to read at most SAVE_ENTRIES entries, or SAVE_BYTES.
 enum { SAVE_ENTRIES = 50000, SAVE_BYTES = 32 << 20 };
-enum { RETRY_MS = 1000 };
 // If the replay of the side log takes longer, the entries are read instead.
 enum { REPLAY_WAIT_MS = 5000 };
 
@@ -157,7 +157,7 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     else if (err)
         rt_log_warn("broker", "the priorities of entries cannot be read now topic=%s err=%s",
                     index->topic->full, rt_err_name(err));
-    rt_timer_after(&index->scan, err ? RETRY_MS * RT_NS_PER_MS : 0);
+    rt_timer_backoff(&index->scan, RT_RETRY_NORMAL, err ? 1 : 0);
     if (!err) broker_topic_wake(index->topic);
     broker_topic_drop(index->topic);
 }

@@ -6,9 +6,10 @@
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 // A record has up to STATES_MAX changed items, and as many of a snapshot.
-enum { STATES_MAX = 8192, PAUSE_MS = 1000 };
+enum { STATES_MAX = 8192 };
 // A record costs the replay as much as RECORD_WEIGHT states. A snapshot begins when the log has
 // WEIGHT_SLACK states more than twice the number of items.
 enum { RECORD_WEIGHT = 10, WEIGHT_SLACK = 1000 };
@@ -166,7 +167,7 @@ static void on_stored(void *context, struct proto_ml_position position, rt_err e
     self->is_writing = false;
     self->is_failing = err != RT_OK;
     written_settle(self, !err);
-    if (err) return rt_timer_after(&self->pause, PAUSE_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&self->pause, RT_RETRY_NORMAL);
     if (self->snapshot_next) {
         if (self->snapshot_start.ledger < 0) self->snapshot_start = position;
         self->snapshot_next = self->snapshot_after;

@@ -17,8 +17,8 @@
 #include "runtime/log.h"
 
 enum {
-    LOOK_S = 30,       // between looks at the target
-    LOOK_AGAIN_S = 1,  // while something is wrong
+    LOOK_S = 30,    // between looks at the target
+    RECHECK_S = 1,  // while something is wrong
     SCAN_POLL_MS = 50,
     ACKS_PER_TICK_MS = 500,
     TICK_MAX_MS = 200
@@ -203,7 +203,7 @@ static bool is_missing_for_good(struct scheduled *self) {
         return false;
     }
     if (!self->missing_since_ns) self->missing_since_ns = now_ns;
-    return now_ns - self->missing_since_ns >= LOOK_AGAIN_S * RT_NS_PER_S;
+    return now_ns - self->missing_since_ns >= RECHECK_S * RT_NS_PER_S;
 }
 
 // STEPS
@@ -263,7 +263,7 @@ static void binding_changed(struct binding *binding) {
                    !(self->transfer && *queue_transfer_trouble(self->transfer));
     uint64_t wait_s = self->part.topic->settings.idle_s / 3;
     if (wait_s > LOOK_S) wait_s = LOOK_S;
-    if (!is_well || !wait_s || !self->has_looked) wait_s = LOOK_AGAIN_S;
+    if (!is_well || !wait_s || !self->has_looked) wait_s = RECHECK_S;
     self->has_looked = true;
     rt_timer_after(&self->look, wait_s * RT_NS_PER_S);
     broker_topic_admit(self->part.topic);

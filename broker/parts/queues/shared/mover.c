@@ -18,13 +18,13 @@
 #include "broker/topic/pulsar_form.h"
 #include "client/routing.h"
 #include "proto/pulsar/metadata_fields.h"
+#include "runtime/backoff.h"
 
 enum {
     WINDOW_COUNT = 1000,
     WINDOW_BYTES = 4 << 20,  // of entries that were read; their copies take as much again
     READ_COUNT = 100,
     READ_BYTES = 1 << 20,
-    READ_AGAIN_MS = 1000,
     MEMORY_WAIT_MS = 20,
     ORIGIN_WAIT_MS = 20,
     IDLE_S = 60,
@@ -140,7 +140,7 @@ static const struct managed_entry *entry_find(const struct managed_read *read, u
 static void entries_accept(struct queue_mover *self, const struct managed_read *read, rt_err err) {
     uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
     self->read_err = gone ? RT_OK : err;
-    if (self->read_err) return rt_timer_after(&self->read_again, READ_AGAIN_MS * RT_NS_PER_MS);
+    if (self->read_err) return rt_timer_retry(&self->read_again, RT_RETRY_NORMAL);
     while (!rt_list_is_empty(&self->waiting) && self->window_count < WINDOW_COUNT) {
         uint64_t ordinal = move_of(self->waiting.next)->ordinal;
         if (move_of(self->waiting.next)->entry.size) return;

@@ -8,9 +8,9 @@
 #include "broker/parts/queues/shared/topic_id.h"
 #include "broker/parts/replication/shadows.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
 enum {
-    PAUSE_MAX_MS = 5000,
     // The mover has lower limits, so the producer's queue is never full.
     QUEUE_COUNT = 1 << 20,
     QUEUE_BYTES = 1 << 30
@@ -44,11 +44,7 @@ void mover_link_fail(struct mover_link *link, const char *why) {
     if (++link->failures == MOVER_REPORTED_AFTER)
         rt_log_warn("broker", "messages cannot be moved and stay topic=%s target=%s why=%s",
                     link->topic->full, link->target, link->trouble);
-    uint64_t pause_ms = replication_pause_ms(link->failures);
-    uint64_t pause_ns = (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS) * RT_NS_PER_MS;
-    // Up to 10 % less, so that movers do not all try again at the same moment.
-    rt_timer_after(&link->pause,
-                   pause_ns - rt_random_below(rt_loop_random(link->loop), pause_ns / 10 + 1));
+    rt_timer_backoff(&link->pause, RT_RETRY_SHORT, link->failures);
     mover_link_close(link);
 }
 

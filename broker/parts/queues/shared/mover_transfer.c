@@ -3,10 +3,10 @@
 #include "broker/parts/queues/shared/mover_plan.h"
 #include "broker/topic/events.h"
 #include "broker/topic/topic.h"
+#include "runtime/backoff.h"
 
 enum {
     TURN_ENTRIES = 100000,  // acknowledged entries that leave `waiting` in one turn
-    STORE_AGAIN_MS = 1000,
     TIMEOUT_S = 10  // without an answer of the cursor, then it counts as trouble
 };
 
@@ -87,7 +87,7 @@ static void on_stored(struct managed_op *op, rt_err err) {
     rt_free(storing);
     if (!self) return;
     self->storing = NULL;
-    if (err) return rt_timer_after(&self->store_again, STORE_AGAIN_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&self->store_again, RT_RETRY_NORMAL);
     round_go_on(self);
 }
 

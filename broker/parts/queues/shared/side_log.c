@@ -7,8 +7,9 @@
 #include "broker/parts/queues/shared/side_log_state.h"
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
+#include "runtime/backoff.h"
 
-enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 10000, READ_COUNT = 500, READ_BYTES = 1 << 20 };
+enum { READ_COUNT = 500, READ_BYTES = 1 << 20 };
 // Ledgers are small, because only whole ones are trimmed.
 enum { LEDGER_RECORDS = 10000, LEDGER_BYTES = 32 << 20, LEDGER_AGE_MS = 3600 * 1000 };
 enum { TAIL_BYTES = 4096 };
@@ -34,9 +35,7 @@ static void step_fail(struct broker_side_log *self, rt_err err, const char *step
     rt_log_warn("broker", "a side log is not available topic=%s log=%s step=%s err=%s",
                 self->topic->full, self->key, step, rt_err_name(err));
     self->has_failed = self->is_closed;
-    self->retry_ms = self->retry_ms ? self->retry_ms * 2 : RETRY_FIRST_MS;
-    if (self->retry_ms > RETRY_MAX_MS) self->retry_ms = RETRY_MAX_MS;
-    rt_timer_after(&self->retry, self->retry_ms * RT_NS_PER_MS);
+    rt_timer_backoff(&self->retry, RT_RETRY_SHORT, ++self->failures);
     step_end(self);
     broker_side_log_queue_fail(self, err);
     cursors_release(self, err);
@@ -150,7 +149,7 @@ static void on_replayed(struct managed_read *read, rt_err err) {
                      self->topic->full, self->key, rt_err_name(err));
     if (err) self->replayed = gone;
     self->has_gaps |= err != RT_OK;
-    self->retry_ms = 0;
+    self->failures = 0;
     step_end(self);
 }
 
@@ -241,7 +240,7 @@ static void log_run(struct rt_flush *flush) {
     if (self->is_ready && self->ledger) return broker_side_log_queue_send(self);
     if (self->is_ready || replay_go_on(self)) return;
     self->is_ready = true;
-    self->retry_ms = 0;
+    self->failures = 0;
     rt_flush_later(self->topic->loop, &self->run);
     if (self->options.ready) self->options.ready(self->options.context, self->has_gaps);
 }

@@ -45,7 +45,7 @@ struct broker_side_log {
     // Of a deletion. They wait for its first attempt; NULL: none.
     struct broker_cursor_change *cursor_deletion, *cursor_creation;
     struct rt_buf id;  // the property's value while it is being stored
-    uint64_t retry_ms;
+    unsigned failures;  // in a row
     struct rt_timer retry;
     struct rt_flush run;
     struct managed_op trim;

@@ -11,7 +11,7 @@ enum {
     LOOK_MAX = 20000,  // ordinals that are looked at to fill one read
     SLICE_US = 2000,
     CLOCK_EVERY = 16,  // entries; one of them may be a compressed batch
-    PAUSE_MS = 1,
+    YIELD_MS = 1,
     TICK_MS = 1000  // between looks while the sweeper waits for something
 };
 
@@ -108,13 +108,13 @@ static bool entries_judge(struct queue_sweeper *self) {
         if (!entry_judge(self, &self->read.entries[self->read_at])) {
             // The row may only have used up its time of this turn. Otherwise it takes long.
             if (self->has_waited) entries_drop(self);
-            pause_for(self, self->has_waited ? TICK_MS : PAUSE_MS);
+            pause_for(self, self->has_waited ? TICK_MS : YIELD_MS);
             self->has_waited = true;
             return false;
         }
         self->has_waited = false;
         if (++self->read_at % CLOCK_EVERY == 0 && rt_loop_clock(loop) >= until_ns) {
-            pause_for(self, PAUSE_MS);
+            pause_for(self, YIELD_MS);
             return false;
         }
     }
@@ -139,7 +139,7 @@ static void read_failed(struct queue_sweeper *self, rt_err err) {
          (ordinal = broker_ordinal_set_next(&self->due, self->read.first)) && ordinal <= gone;)
         (void)broker_ordinal_set_remove(&self->due, ordinal);
     if (gone >= self->next) self->next = gone + 1;
-    pause_for(self, gone ? PAUSE_MS : TICK_MS);
+    pause_for(self, gone ? YIELD_MS : TICK_MS);
 }
 
 static void step(struct queue_sweeper *self);
@@ -221,7 +221,7 @@ static void read_more(struct queue_sweeper *self, bool yields) {
     uint64_t first_new = broker_subscription_first_new(self->subscription);
     if (yields && first_new && first_new <= last) last = first_new - 1;
     unsigned count = ordinals_collect(self, last, ordinals);
-    if (!count && !is_complete) return pause_for(self, PAUSE_MS);
+    if (!count && !is_complete) return pause_for(self, YIELD_MS);
     if (count && !broker_topic_lacks_memory(self->topic, ordinals[0])) {
         self->is_reading = true;
         self->read = (struct managed_read){.size_max = READ_BYTES};

@@ -4,8 +4,7 @@
 
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
-
-enum { RETRY_MS = 2000 };
+#include "runtime/backoff.h"
 
 static uint64_t ordinal_of(const struct trace_log *log, struct proto_ml_position position) {
     const struct broker_ledger_list *spans = broker_side_log_spans(log->side);
@@ -94,7 +93,7 @@ static void on_read(struct broker_side_read *read, rt_err err) {
     // The chapters before a damaged record are given up.
     if (err == RT_ECORRUPT || err == RT_ENOTFOUND || err == RT_EUNSUPPORTED)
         return load_finish(log);
-    rt_timer_after(&log->retry, RETRY_MS * RT_NS_PER_MS);
+    rt_timer_retry(&log->retry, RT_RETRY_NORMAL);
 }
 
 static void retry_fire(struct rt_timer *timer) {

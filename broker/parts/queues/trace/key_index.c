@@ -6,14 +6,14 @@
 #include "broker/parts/queues/trace/history.h"
 #include "broker/parts/queues/trace/message_keys.h"
 #include "broker/topic/topic.h"
+#include "runtime/backoff.h"
 
 enum {
     READ_COUNT = 1000,
     READ_BYTES = 1 << 20,
     TURN_BYTES = 4 << 20,  // of expanded batches
     // A new owner of the topic reads the entries of the last run again, so they are limited.
-    RUN_BYTES = 128 << 20,
-    RETRY_MS = 2000
+    RUN_BYTES = 128 << 20
 };
 // A run of this age is written if trimming waits for it.
 #define RUN_AGE_NS (3600 * RT_NS_PER_S)
@@ -117,7 +117,7 @@ static void read_use(struct trace_key_index *self, const struct managed_read *re
         self->next++;
     } else {
         self->is_read_failing = true;
-        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     }
 }
 
@@ -161,7 +161,7 @@ static void on_dispatch_wake(struct broker_part *part) {
 
 static void on_written(struct broker_part *part, rt_err err) {
     struct trace_key_index *self = index_of(part);
-    if (err) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    if (err) return rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
     trace_key_run_clear(&self->run);
     self->is_run_complete = false;
     follow(self);

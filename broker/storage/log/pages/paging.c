@@ -2,8 +2,7 @@
 #include "broker/storage/log/pages/internal.h"
 #include "meta/client/size_limit.h"
 #include "runtime/log.h"
-
-enum { RETRY_S = 60 };
+#include "runtime/backoff.h"
 
 static size_t size_max_of(const struct managed_ledger *ledger) {
     return meta_records_size_max(ledger->context->records, rt_bytes_of(ledger->path));
@@ -107,7 +106,7 @@ struct managed_op *managed_paging_begin(struct managed_ledger *ledger) {
     struct managed_pages *self = managed_pages_need(ledger);
     uint64_t now = rt_loop_now(ledger->context->loop);
     if (now < self->next_paging_ns) return NULL;
-    self->next_paging_ns = now + RETRY_S * RT_NS_PER_S;
+    self->next_paging_ns = now + rt_backoff_max_ns(RT_RETRY_RARE, 1);
     struct managed_op *op = RT_NEW(struct managed_op);
     *op = (struct managed_op){.edit = page_add, .done = on_paged};
     return op;
