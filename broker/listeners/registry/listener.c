@@ -65,8 +65,8 @@ static rt_err listener_listen(struct broker_listener *listener, struct broker_ad
 static void on_stopped(struct rt_task *task) {
     struct registry_server *server = rt_container_of(task, struct registry_server, stopped);
     registry_stores_close(&server->stores);
-    if (server->port)
-        registry_port_close(server->port, server->closed);
+    if (server->port.listener)
+        broker_http_port_close(&server->port, server->closed);
     else
         rt_defer(server->service->loop, server->closed);
 }

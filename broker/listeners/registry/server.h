@@ -4,6 +4,7 @@
 
 #include "broker/listeners/registry/store.h"
 #include "broker/service/listener.h"
+#include "broker/service/net/http_port.h"
 #include "broker/service/operator_call.h"
 #include "runtime/address.h"
 #include "runtime/accounts/fair_queue.h"
@@ -21,7 +22,7 @@ struct registry_server {
     const struct registry_settings *settings;
     struct broker_service *service;
     struct registry_stores stores;
-    struct registry_port *port;
+    struct broker_http_port port;   // zeroed until the listener listens
     char urls[2][RT_ADDRESS_SIZE];  // as advertised, without and with TLS
     struct broker_operator_door door;
     struct rt_list calls;

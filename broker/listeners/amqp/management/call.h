@@ -10,6 +10,7 @@
 
 #include "broker/listeners/amqp/session/access.h"
 #include "broker/listeners/amqp/topology/vhost.h"
+#include "broker/service/net/http_port.h"
 #include "runtime/work.h"
 
 enum {
@@ -44,7 +45,7 @@ struct amqp_calls {
     struct amqp_server *server;
     struct rt_list all;
     struct rt_task *ended;
-    uint16_t http_port, https_port;  // of the management API; 0: none
+    struct broker_http_port port;  // of the management API
 };
 
 struct amqp_call {

@@ -11,7 +11,6 @@
 struct amqp_management {
     struct amqp_calls calls;
     struct broker_operator_door door;
-    struct amqp_api *api;
 };
 
 // REQUESTS OF THE ADMIN API
@@ -82,15 +81,15 @@ rt_err amqp_management_listen(struct amqp_server *server, struct broker_address 
     management->door =
         (struct broker_operator_door){.listener = AMQP_LISTENER, .run = on_operator_call};
     broker_operator_door_open(&management->door, server->service);
-    return amqp_api_open(&management->calls, &management->api, why);
+    return amqp_api_open(&management->calls, why);
 }
 
 void amqp_management_stop(struct amqp_server *server, struct rt_task *stopped) {
     struct amqp_management *management = server->management;
     amqp_meters_close(server);
-    if (management) broker_operator_door_close(&management->door);
-    if (management && management->api) return amqp_api_close(management->api, stopped);
-    rt_defer(server->loop, stopped);
+    if (!management) return rt_defer(server->loop, stopped);
+    broker_operator_door_close(&management->door);
+    broker_http_port_close(&management->calls.port, stopped);
 }
 
 void amqp_management_close(struct amqp_server *server, struct rt_task *closed) {

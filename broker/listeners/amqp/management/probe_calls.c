@@ -69,8 +69,8 @@ static void ports_collect(const struct amqp_call *call, const struct protocol *p
                           json_t *ports) {
     if (!protocol->listener) {
         const bool has_tls = strcmp(protocol->schemes, "https") == 0;
-        const uint16_t port = has_tls ? call->calls->https_port : call->calls->http_port;
-        if (port) json_array_append_new(ports, json_integer(port));
+        const int64_t port = call->calls->port.numbers[has_tls];
+        if (port > 0) json_array_append_new(ports, json_integer(port));
         return;
     }
     const struct broker_address *address =
