@@ -1,6 +1,8 @@
 #include "broker/service/manage/steps.h"
+#include "broker/service/operator_call.h"
 #include "broker/storage/shared_store.h"
 #include "broker/storage/topic_creation.h"
+#include "runtime/backoff.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -8,6 +10,144 @@
 #include <string.h>
 
 enum { STEP_TIMEOUT_MS = 30000, TRIES_MAX = 20, PATH_SIZE = 8192 };
+
+static const struct rt_backoff repeat_backoff = {.first_ms = 50, .max_ms = 200};
+
+// THE LIFE OF A REQUEST
+
+static void release_if_idle(struct broker_steps *steps) {
+    struct broker_service *service = steps->service;
+    if (steps->is_running || steps->awaited || steps->is_due) return;
+    if (steps->release) steps->release(steps);
+    rt_arena_fini(steps->arena);
+    rt_free(steps);
+    broker_service_unref(service);
+}
+
+static void next_run(struct broker_steps *steps, rt_err err) {
+    if (steps->has_ended) return release_if_idle(steps);
+    steps->next(steps, err);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    next_run(rt_container_of(timer, struct broker_steps, timer), RT_ETIMEDOUT);
+}
+
+void broker_steps_open(struct broker_steps *steps, struct broker_service *service,
+                       struct rt_arena *arena, broker_steps_fn *release) {
+    *steps = (struct broker_steps){
+        .service = service, .arena = arena, .is_stopping = &steps->has_ended, .release = release};
+    rt_timer_init(&steps->timer, service->loop, on_timer, "steps.timer");
+    broker_service_ref(service);
+}
+
+void broker_steps_end(struct broker_steps *steps) {
+    assert(!steps->has_ended);
+    steps->has_ended = true;
+    rt_timer_cancel(&steps->timer);
+    broker_deadline_stop(&steps->request_deadline);
+    broker_steps_cancel(steps);
+    release_if_idle(steps);
+}
+
+static void on_request_expired(struct broker_deadline *deadline, rt_err err) {
+    struct broker_steps *steps = rt_container_of(deadline, struct broker_steps, request_deadline);
+    steps->expired(steps, err);
+}
+
+void broker_steps_set_deadline(struct broker_steps *steps, uint64_t limit_ms,
+                               broker_step_fn *expired) {
+    steps->expired = expired;
+    broker_deadline_start(&steps->request_deadline, steps->service, limit_ms, on_request_expired);
+}
+
+// `why` may live in the arena, and may have been cut within a character.
+void broker_steps_reply(struct broker_steps *steps, enum broker_manage_error error, const char *why,
+                        json_t *answer) {
+    struct broker_operator_call *call = steps->call;
+    json_t *text = rt_json_text(rt_bytes_of(why));
+    broker_steps_end(steps);
+    call->done(call, error, json_string_value(text), answer);
+    json_decref(text);
+}
+
+static void call_refuse(struct broker_steps *steps, enum broker_manage_error error,
+                        const char *why) {
+    broker_steps_reply(steps, error, why, NULL);
+}
+
+static void call_abandon(struct broker_operator_call *call) {
+    broker_steps_end(call->state);
+}
+
+void broker_steps_serve(struct broker_steps *steps, struct broker_operator_call *call) {
+    steps->call = call;
+    steps->refused = call_refuse;
+    call->state = steps;
+    call->abandon = call_abandon;
+}
+
+// STEPS THAT WAIT
+
+void broker_steps_await(struct broker_steps *steps, broker_step_fn *next) {
+    assert(!steps->is_due);
+    steps->next = next;
+    steps->awaited++;
+}
+
+static void on_arrived(struct rt_task *task) {
+    struct broker_steps *steps = rt_container_of(task, struct broker_steps, task);
+    steps->is_due = false;
+    next_run(steps, RT_OK);
+}
+
+void broker_steps_arrive(struct broker_steps *steps) {
+    assert(steps->awaited > 0);
+    if (--steps->awaited) return;
+    steps->is_due = true;
+    rt_task_init(&steps->task, on_arrived, "steps.next");
+    rt_defer(steps->service->loop, &steps->task);
+}
+
+static void job_run(struct rt_work *work) {
+    struct broker_steps *steps = rt_container_of(work, struct broker_steps, work);
+    steps->job(steps);
+}
+
+static void on_job_done(struct rt_work *work) {
+    broker_steps_arrive(rt_container_of(work, struct broker_steps, work));
+}
+
+void broker_steps_work(struct broker_steps *steps, broker_steps_fn *job, broker_step_fn *next) {
+    steps->job = job;
+    broker_steps_await(steps, next);
+    rt_work_submit(&steps->work, steps->service->loop, job_run, on_job_done, "steps.job");
+}
+
+void broker_steps_wait(struct broker_steps *steps, uint64_t limit_ms, broker_step_fn *next) {
+    steps->next = next;
+    rt_timer_after(&steps->timer, limit_ms * RT_NS_PER_MS);
+}
+
+void broker_steps_resume(struct broker_steps *steps) {
+    rt_timer_cancel(&steps->timer);
+    next_run(steps, RT_OK);
+}
+
+static void on_paused(struct broker_steps *steps, rt_err err) {
+    (void)err;
+    steps->job(steps);
+}
+
+bool broker_steps_repeat(struct broker_steps *steps, uint64_t end_ns, broker_steps_fn *again) {
+    struct rt_loop *loop = steps->service->loop;
+    if (rt_loop_now(loop) >= end_ns) return false;
+    steps->job = again;
+    steps->next = on_paused;
+    rt_timer_after(&steps->timer,
+                   rt_backoff_ns(repeat_backoff, ++steps->repeats, rt_loop_random(loop)));
+    return true;
+}
 
 // REFUSING
 
@@ -83,7 +223,7 @@ bool broker_steps_path(struct broker_steps *steps, const char *format, ...) {
     return is_valid;
 }
 
-// SINGLE STEPS
+// STEPS ON THE METADATA
 
 void broker_steps_cancel(struct broker_steps *steps) {
     if (steps->permit) return broker_permit_cancel(steps->permit);
@@ -102,7 +242,7 @@ static void step_end(struct broker_steps *steps, rt_err err) {
     steps->is_running = false;
     steps->permit = NULL;
     if (err == RT_ECANCELED && steps->has_timed_out) err = RT_ETIMEDOUT;
-    steps->next(steps, err);
+    next_run(steps, err);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -110,7 +250,7 @@ static void on_record(struct meta_record_op *op, rt_err err) {
 }
 
 static void on_canceled(struct rt_task *task) {
-    struct broker_steps *steps = rt_container_of(task, struct broker_steps, canceled);
+    struct broker_steps *steps = rt_container_of(task, struct broker_steps, task);
     steps->next(steps, RT_ECANCELED);
 }
 
@@ -119,8 +259,8 @@ static struct meta_records *step_begin(struct broker_steps *steps, broker_step_f
     assert(!steps->is_running);
     steps->next = next;
     if (*steps->is_stopping) {
-        rt_task_init(&steps->canceled, on_canceled, "manage.canceled");
-        rt_defer(steps->service->loop, &steps->canceled);
+        rt_task_init(&steps->task, on_canceled, "manage.canceled");
+        rt_defer(steps->service->loop, &steps->task);
         return NULL;
     }
     steps->is_running = true;

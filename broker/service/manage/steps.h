@@ -1,6 +1,10 @@
-// Steps on the metadata for one administrative request, one after the other. Unlike meta_record_*,
-// a step ends after 30 s at the latest, after 5 s without a session, and when the broker stops.
-// The jobs of this folder and the calls of broker/http each embed one.
+// Runs one administrative request in steps, one after the other. A step uses the metadata, runs on
+// a worker thread, pauses before a repeat, or waits for operations that the request has started.
+// Unlike meta_record_*, a step on the metadata ends after 30 s at the latest, after 5 s without a
+// session, and when the broker stops.
+//
+// The jobs of this folder and the calls of broker/http live in their caller's arena; they set the
+// first four members and use only steps on the metadata. Other requests use broker_steps_open.
 //
 // Loop: that of `service`, which is the broker's first. Refusals may be made on any loop.
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_STEPS_H
@@ -11,12 +15,15 @@
 #include "broker/auth/auth.h"
 #include "broker/service/manage/errors.h"
 #include "broker/service/service.h"
+#include "runtime/work.h"
 
+struct broker_operator_call;
 struct broker_steps;
 struct meta_record_arguments;
 // Runs once, never before the function that began the step has returned. RT_ETIMEDOUT: the metadata
 // service did not answer. RT_ECANCELED: the broker is stopping. RT_EREADONLY: policies are frozen.
 typedef void broker_step_fn(struct broker_steps *steps, rt_err err);
+typedef void broker_steps_fn(struct broker_steps *steps);
 // Changes the JSON object of a record. Returns false if it has refused the request, or has gone on
 // with it in another way.
 typedef bool broker_change_fn(struct broker_steps *steps, json_t *record);
@@ -31,22 +38,62 @@ struct broker_steps {
     // Results of the steps: version, data (broker_steps_read), names (broker_steps_list).
     struct meta_record_op record;
     struct broker_decision decision;  // of broker_steps_permit; its rule is valid during `next`
-    bool is_running;
+    bool is_running;                  // a step on the metadata is under way
 
-    bool has_timed_out, creates;  // private from here
-    unsigned tries;
+    bool has_timed_out, creates, has_ended, is_due;  // private from here
+    unsigned tries, repeats;
+    size_t awaited;
+    struct broker_operator_call *call;
     struct broker_permit *permit;
     struct meta_record_arguments *pending;  // a change that waits for the flag of frozen policies
-    struct broker_deadline deadline;
-    struct rt_task canceled;
-    broker_step_fn *next, *updated;
+    struct broker_deadline deadline, request_deadline;
+    struct rt_task task;
+    struct rt_timer timer;
+    struct rt_work work;
+    broker_step_fn *next, *updated, *expired;
+    broker_steps_fn *job, *release;
     broker_change_fn *change;
 };
+
+// THE LIFE OF A REQUEST
+
+// `steps` is the first member of a zeroed allocation, which also holds `arena`. The request keeps
+// the service open. `release` drops what else the request holds, and may be NULL.
+void broker_steps_open(struct broker_steps *steps, struct broker_service *service,
+                       struct rt_arena *arena, broker_steps_fn *release);
+// No further step runs. When no step uses the request any more, which may be at once, `release`
+// runs, and the arena and the allocation are freed.
+void broker_steps_end(struct broker_steps *steps);
+// Calls `expired` as a broker_deadline does, unless the request has ended by then.
+void broker_steps_set_deadline(struct broker_steps *steps, uint64_t limit_ms,
+                               broker_step_fn *expired);
+// Makes the request that of `call`: a refusal is its reply, and abandoning it ends the request.
+void broker_steps_serve(struct broker_steps *steps, struct broker_operator_call *call);
+// Ends such a request, and completes its call. Takes `answer`, which may be NULL.
+void broker_steps_reply(struct broker_steps *steps, enum broker_manage_error error, const char *why,
+                        json_t *answer);
 
 void broker_steps_refuse(struct broker_steps *steps, enum broker_manage_error error,
                          const char *format, ...) RT_PRINTF(3, 4);
 // `not_found` is the reason for RT_ENOTFOUND; the reasons for other errors are built in.
 void broker_steps_refuse_err(struct broker_steps *steps, rt_err err, const char *not_found);
+
+// STEPS THAT WAIT
+
+// For operations that cannot be abandoned. Each await needs one arrival, and the request is not
+// freed before. `next` runs in the turn after the last arrival.
+void broker_steps_await(struct broker_steps *steps, broker_step_fn *next);
+void broker_steps_arrive(struct broker_steps *steps);
+// Runs `job` on a worker thread, as one awaited operation.
+void broker_steps_work(struct broker_steps *steps, broker_steps_fn *job, broker_step_fn *next);
+// For an operation that can be abandoned. `next` gets RT_OK from broker_steps_resume, or
+// RT_ETIMEDOUT after `limit_ms`; then it abandons the operation or ends the request.
+void broker_steps_wait(struct broker_steps *steps, uint64_t limit_ms, broker_step_fn *next);
+void broker_steps_resume(struct broker_steps *steps);
+// Runs `again` after a pause, with backoff. Returns false instead if `end_ns` has passed.
+bool broker_steps_repeat(struct broker_steps *steps, uint64_t end_ns, broker_steps_fn *again);
+
+// STEPS ON THE METADATA
 
 // Set `path`. Return false after refusing the request, if a part of the path is invalid ("..", "").
 bool broker_steps_path(struct broker_steps *steps, const char *format, ...) RT_PRINTF(2, 3);
@@ -75,7 +122,7 @@ void broker_steps_update(struct broker_steps *steps, broker_change_fn *change, b
 // arena.
 void broker_steps_permit(struct broker_steps *steps, const struct broker_permit *permit,
                          broker_step_fn *next);
-// Ends the step that is under way, if there is one, with RT_ECANCELED.
+// Ends the step on the metadata, if one is under way, with RT_ECANCELED.
 void broker_steps_cancel(struct broker_steps *steps);
 
 // Returns the record that was read, to be released by the caller. NULL: it is no JSON object, and
