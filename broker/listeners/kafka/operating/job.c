@@ -4,37 +4,25 @@
 #include "broker/listeners/kafka/groups/group.h"
 #include "broker/listeners/kafka/operating/questions.h"
 
-enum { ROUND_MS = 15000, PAUSE_MS = 200, REQUESTS_MAX = 16 };
+enum { ROUND_MS = 15000, REQUESTS_MAX = 16 };
 
 // ENDING
 
-static void job_free(struct kafka_job *job) {
-    struct broker_service *service = job->server->service;
+static void job_release(struct broker_steps *steps) {
+    struct kafka_job *job = rt_container_of(steps, struct kafka_job, steps);
     broker_fan_out_abandon(&job->fan_out);
     kafka_lookup_abandon(&job->lookup);
-    rt_timer_cancel(&job->pause);
     json_decref(job->answer);
     json_decref(job->kept);
     json_decref(job->rows);
-    rt_arena_fini(&job->arena);
-    rt_free(job);
-    broker_service_unref(service);
-}
-
-static void job_abandon(struct broker_operator_call *call) {
-    struct kafka_job *job = call->state;
-    job->call = NULL;
-    if (!job->lists_brokers) job_free(job);
 }
 
 void kafka_job_answer(struct kafka_job *job) {
-    job->call->done(job->call, BROKER_MANAGE_OK, "", json_incref(job->answer));
-    job_free(job);
+    broker_steps_reply(&job->steps, BROKER_MANAGE_OK, "", json_incref(job->answer));
 }
 
 void kafka_job_refuse(struct kafka_job *job, enum broker_manage_error error, const char *why) {
-    job->call->done(job->call, error, why, NULL);
-    job_free(job);
+    broker_steps_reply(&job->steps, error, why, NULL);
 }
 
 void kafka_job_answer_empty(struct kafka_job *job) {
@@ -170,6 +158,8 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     return false;
 }
 
+static void pass_start(struct broker_steps *steps);
+
 static void on_passed(struct broker_fan_out *fan_out) {
     struct kafka_job *job = rt_container_of(fan_out, struct kafka_job, fan_out);
     int16_t doubt = 0;
@@ -177,14 +167,15 @@ static void on_passed(struct broker_fan_out *fan_out) {
     for (size_t i = 0; i < fan_out->count && !doubt; i++) {
         if (is_temporary(job->errors[i])) doubt = job->errors[i];
     }
-    if (doubt && rt_loop_now(job->server->loop) < job->end_ns && !job->server->is_stopping)
-        return rt_timer_after(&job->pause, PAUSE_MS * RT_NS_PER_MS);
+    if (doubt && !job->server->is_stopping &&
+        broker_steps_repeat(&job->steps, job->end_ns, pass_start))
+        return;
     if (doubt && !job->tolerates_errors) return kafka_job_fail(job, doubt);
     job->then(job);
 }
 
-static void pass_start(struct rt_timer *timer) {
-    struct kafka_job *job = rt_container_of(timer, struct kafka_job, pause);
+static void pass_start(struct broker_steps *steps) {
+    struct kafka_job *job = rt_container_of(steps, struct kafka_job, steps);
     if (!broker_fan_out_start(job->server->service, &job->fan_out)) on_passed(&job->fan_out);
 }
 
@@ -200,7 +191,7 @@ void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_
                                            .prepare = call_prepare,
                                            .answered = on_answered,
                                            .done = on_passed};
-    pass_start(&job->pause);
+    pass_start(&job->steps);
 }
 
 // THE BROKERS
@@ -208,20 +199,23 @@ void kafka_job_ask(struct kafka_job *job, const struct kafka_round *round, size_
 static void on_brokers(struct broker_remote_brokers *query,
                        const struct broker_remote_broker *brokers, size_t count) {
     struct kafka_job *job = rt_container_of(query, struct kafka_job, broker_query);
-    job->lists_brokers = false;
-    if (!job->call) return job_free(job);
-    if (!count)
-        return kafka_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The brokers are not known now");
     job->broker_count = count;
     job->brokers = rt_arena_zero(&job->arena, count, sizeof(const char *));
     for (size_t i = 0; i < count; i++)
         job->brokers[i] = rt_arena_text(&job->arena, rt_bytes_of(brokers[i].name));
+    broker_steps_arrive(&job->steps);
+}
+
+static void brokers_check(struct broker_steps *steps, rt_err err) {
+    struct kafka_job *job = rt_container_of(steps, struct kafka_job, steps);
+    if (err || !job->broker_count)
+        return kafka_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The brokers are not known now");
     job->then(job);
 }
 
 void kafka_job_list_brokers(struct kafka_job *job, kafka_job_step *then) {
     job->then = then;
-    job->lists_brokers = true;
+    broker_steps_await(&job->steps, brokers_check);
     job->broker_query =
         (struct broker_remote_brokers){.listener = KAFKA_LISTENER, .done = on_brokers};
     broker_remote_brokers_list(job->server->service, &job->broker_query);
@@ -230,24 +224,23 @@ void kafka_job_list_brokers(struct kafka_job *job, kafka_job_step *then) {
 // STARTING
 
 const char *kafka_job_argument(const struct kafka_job *job, const char *name) {
-    return json_string_value(json_object_get(job->call->arguments, name));
+    return json_string_value(json_object_get(job->arguments, name));
 }
 
 void kafka_job_start(struct kafka_server *server, struct broker_operator_call *call,
                      kafka_job_step *first) {
-    struct kafka_job *job = call->state = RT_NEW(struct kafka_job);
+    struct kafka_job *job = RT_NEW(struct kafka_job);
     struct rt_buf asker = {0};
     *job = (struct kafka_job){.server = server,
                               .space = call->space,
                               .answer = json_object(),
                               .kept = json_object(),
                               .rows = json_array(),
-                              .call = call};
+                              .arguments = call->arguments};
     job->group = kafka_job_argument(job, "group");
     job->topic = kafka_job_argument(job, "topic");
-    call->abandon = job_abandon;
-    broker_service_ref(server->service);
-    rt_timer_init(&job->pause, server->loop, pass_start, "kafka.job");
+    broker_steps_open(&job->steps, server->service, &job->arena, job_release);
+    broker_steps_serve(&job->steps, call);
     if (!kafka_asker_write(job->space, call->principal, &asker))
         return kafka_job_refuse(job, BROKER_MANAGE_FORBIDDEN, "The role is not UTF-8");
     job->asker = rt_arena_copy(&job->arena, rt_buf_bytes(&asker));

@@ -7,6 +7,7 @@
 #define GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_JOB_H
 
 #include "broker/listeners/kafka/topics/directory.h"
+#include "broker/service/manage/steps.h"
 #include "broker/service/operator_call.h"
 #include "broker/service/rpc/brokers.h"
 #include "broker/service/rpc/fan_out.h"
@@ -29,6 +30,7 @@ struct kafka_round {
 };
 
 struct kafka_job {
+    struct broker_steps steps;
     struct kafka_server *server;
     struct rt_arena arena;
     const char *space;
@@ -53,17 +55,15 @@ struct kafka_job {
     const char **brokers;  // result of kafka_job_list_brokers
     size_t broker_count;
 
-    struct broker_operator_call *call;  // private from here; NULL: abandoned
+    const json_t *arguments;  // private from here
     struct rt_bytes asker;
     const struct kafka_round *round;
     kafka_job_step *then;
     struct broker_fan_out fan_out;
     struct broker_remote_brokers broker_query;
-    struct rt_timer pause;
     uint64_t end_ns;
     int16_t final_error;
     const char *why;  // of the last refusal on the way
-    bool lists_brokers;
 };
 
 void kafka_job_start(struct kafka_server *server, struct broker_operator_call *call,
