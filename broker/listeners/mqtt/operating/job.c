@@ -1,26 +1,18 @@
 #include "broker/listeners/mqtt/operating/job.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "broker/listeners/mqtt/log/shard.h"
 
 enum {
     TIMEOUT_MS = 10000,
-    RETRY_MS = TIMEOUT_MS - 500,  // so that the last refusal comes before the deadline
+    REPEAT_WINDOW_MS = TIMEOUT_MS - 500,  // so that the last refusal comes before the deadline
     CATCH_UP_TIMEOUT_MS = 3000,
 };
 
 // LIFE
 
-static void shard_calls_end(struct mqtt_job *job) {
+static void job_release(struct broker_steps *steps) {
+    struct mqtt_job *job = rt_container_of(steps, struct mqtt_job, steps);
     broker_fan_out_abandon(&job->shards);
-    rt_timer_cancel(&job->deadline);
-}
-
-static void job_free(struct broker_operator_call *call) {
-    struct mqtt_job *job = call->state;
-    shard_calls_end(job);
     mqtt_rules_watch_end(&job->watch);
     broker_document_edit_abandon(&job->edit);
     broker_permission_abandon(&job->permission);
@@ -30,28 +22,10 @@ static void job_free(struct broker_operator_call *call) {
     json_decref(job->question);
     json_decref(job->answers);
     json_decref(job->result);
-    rt_arena_fini(&job->arena);
-    rt_free(job);
 }
 
 void mqtt_job_answer(struct mqtt_job *job, json_t *answer) {
-    struct broker_operator_call *call = job->call;
-    job_free(call);
-    call->done(call, BROKER_MANAGE_OK, "", answer);
-}
-
-void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const char *format,
-                     ...) {
-    struct broker_operator_call *call = job->call;
-    char why[BROKER_MANAGE_WHY_SIZE];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, sizeof(why), format, args);
-    va_end(args);
-    job_free(call);
-    json_t *text = rt_json_text(rt_bytes_of(why));  // It may have been cut within a character.
-    call->done(call, error, json_string_value(text), NULL);
-    json_decref(text);
+    broker_steps_reply(&job->steps, BROKER_MANAGE_OK, "", answer);
 }
 
 // RULES
@@ -59,29 +33,39 @@ void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const
 static void on_rules(struct mqtt_rules_watch *watch) {
     struct mqtt_job *job = rt_container_of(watch, struct mqtt_job, watch);
     // The rules may change during a later step.
-    if (broker_fan_out_is_active(&job->shards)) return;
-    rt_timer_cancel(&job->deadline);
+    if (!broker_fan_out_is_active(&job->shards)) broker_steps_resume(&job->steps);
+}
+
+static void reading_finish(struct broker_steps *steps, rt_err err) {
+    struct mqtt_job *job = rt_container_of(steps, struct mqtt_job, steps);
+    if (err)
+        return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE,
+                               "The namespace's MQTT rules cannot be read");
     job->next(job);
 }
 
 void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next) {
     job->next = next;
     job->watch.is_fresh = true;
-    rt_timer_after(&job->deadline, TIMEOUT_MS * RT_NS_PER_MS);
+    broker_steps_wait(&job->steps, TIMEOUT_MS, reading_finish);
     mqtt_rules_watch_start(&job->watch, job->server->service, job->space, on_rules);
 }
 
 // SHARDS. A shard that moves or replays is asked again until the deadline.
 
-static void asking_finish(struct broker_fan_out *shards) {
-    struct mqtt_job *job = rt_container_of(shards, struct mqtt_job, shards);
+static void asking_finish(struct broker_steps *steps, rt_err err) {
+    struct mqtt_job *job = rt_container_of(steps, struct mqtt_job, steps);
     const char *failure =
         json_string_value(json_object_get(json_array_get(job->answers, 0), "failure"));
-    shard_calls_end(job);
+    if (err) broker_fan_out_abandon(&job->shards);
     if (failure && job->needs_answer)
         return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "An MQTT shard is not available: %s",
                                failure);
     job->next(job);
+}
+
+static void on_all_answered(struct broker_fan_out *shards) {
+    broker_steps_resume(&rt_container_of(shards, struct mqtt_job, shards)->steps);
 }
 
 static json_t *failure_of(const char *why) {
@@ -118,11 +102,11 @@ static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, ui
         json_array_append_new(job->answers, failure_of("It did not answer in time"));
     job->first_placement = first;
     job->shards = (struct broker_fan_out){.count = count,
-                                          .retry_ms = RETRY_MS,
+                                          .retry_ms = REPEAT_WINDOW_MS,
                                           .prepare = shard_call_prepare,
                                           .answered = on_answer,
-                                          .done = asking_finish};
-    rt_timer_after(&job->deadline, TIMEOUT_MS * RT_NS_PER_MS);
+                                          .done = on_all_answered};
+    broker_steps_wait(&job->steps, TIMEOUT_MS, asking_finish);
     (void)broker_fan_out_start(job->server->service, &job->shards);  // `count` is not 0
 }
 
@@ -149,7 +133,12 @@ void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *ne
 }
 
 static void on_caught_up(struct mqtt_catch_up *catch_up) {
-    mqtt_job_answer(rt_container_of(catch_up, struct mqtt_job, catch_up), NULL);
+    broker_steps_resume(&rt_container_of(catch_up, struct mqtt_job, catch_up)->steps);
+}
+
+static void catch_up_finish(struct broker_steps *steps, rt_err err) {
+    (void)err;  // the change is stored, and a late shard will follow it
+    broker_steps_reply(steps, BROKER_MANAGE_OK, "", NULL);
 }
 
 void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest) {
@@ -158,26 +147,19 @@ void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest) {
                                            .digest = digest,
                                            .done = on_caught_up};
     if (!job->catch_up.shard_count) return mqtt_job_answer(job, NULL);
-    rt_timer_after(&job->deadline, CATCH_UP_TIMEOUT_MS * RT_NS_PER_MS);
+    broker_steps_wait(&job->steps, CATCH_UP_TIMEOUT_MS, catch_up_finish);
     mqtt_catch_up_start(&job->catch_up, job->server->shards);
 }
 
-static void on_deadline(struct rt_timer *deadline) {
-    struct mqtt_job *job = rt_container_of(deadline, struct mqtt_job, deadline);
-    if (job->catch_up.calls) return mqtt_job_answer(job, NULL);
-    if (broker_fan_out_is_active(&job->shards)) return asking_finish(&job->shards);
-    mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The namespace's MQTT rules cannot be read");
-}
-
 struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator_call *call) {
-    struct mqtt_job *job = call->state = RT_NEW(struct mqtt_job);
-    call->abandon = job_free;
+    struct mqtt_job *job = RT_NEW(struct mqtt_job);
+    broker_steps_open(&job->steps, server->service, &job->arena, job_release);
+    broker_steps_serve(&job->steps, call);
     job->server = server;
     job->call = call;
     job->space = rt_bytes_of(call->space ? call->space : "");
     job->question = json_deep_copy(call->arguments);
     job->answers = json_array();
     json_object_set_new(job->question, "namespace", rt_json_text(job->space));
-    rt_timer_init(&job->deadline, server->loop, on_deadline, "mqtt.operator_deadline");
     return job;
 }

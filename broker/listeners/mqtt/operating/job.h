@@ -10,6 +10,7 @@
 #include "broker/listeners/mqtt/operating/questions.h"
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/service/documents/edit.h"
+#include "broker/service/manage/steps.h"
 #include "broker/service/operator_call.h"
 #include "broker/service/rpc/fan_out.h"
 
@@ -18,6 +19,7 @@ typedef void mqtt_job_fn(struct mqtt_job *job);
 
 // The end of a job frees or abandons each of its members.
 struct mqtt_job {
+    struct broker_steps steps;
     struct mqtt_server *server;
     struct broker_operator_call *call;
     struct rt_bytes space;  // empty: the whole cluster
@@ -34,7 +36,6 @@ struct mqtt_job {
     struct mqtt_catch_up catch_up;
 
     mqtt_job_fn *next;  // private from here
-    struct rt_timer deadline;
     struct broker_fan_out shards;
     uint32_t first_placement;
     struct rt_bytes printed_question;
@@ -44,8 +45,7 @@ struct mqtt_job {
 struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator_call *call);
 // These two end the job. The first takes `answer`, which may be NULL.
 void mqtt_job_answer(struct mqtt_job *job, json_t *answer);
-void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const char *format, ...)
-    RT_PRINTF(3, 4);
+#define mqtt_job_refuse(job, ...) broker_steps_refuse(&(job)->steps, __VA_ARGS__)
 
 // STEPS. Each either calls `next` in a later turn, or refuses the job.
 

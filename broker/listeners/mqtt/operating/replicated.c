@@ -7,18 +7,16 @@
 #include "broker/service/manage/steps.h"
 
 struct operation {
-    struct broker_definition_worker *worker;
     struct broker_steps steps;
+    struct broker_definition_worker *worker;
     struct broker_operator_call call;
     struct rt_arena arena;
-    bool is_canceled;
 };
 
 static void operation_end(struct operation *self, rt_err err, const char *why) {
     self->worker->state = NULL;
     broker_definition_done(self->worker, err, why);
-    rt_arena_fini(&self->arena);
-    rt_free(self);
+    broker_steps_end(&self->steps);
 }
 
 static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
@@ -30,19 +28,15 @@ static void on_refused(struct broker_steps *steps, enum broker_manage_error erro
 static struct operation *operation_new(struct broker_definition_worker *worker) {
     struct operation *self = worker->state = RT_NEW(struct operation);
     self->worker = worker;
-    self->steps = (struct broker_steps){.service = worker->service,
-                                        .arena = &self->arena,
-                                        .is_stopping = &self->is_canceled,
-                                        .refused = on_refused};
+    broker_steps_open(&self->steps, worker->service, &self->arena, NULL);
+    self->steps.refused = on_refused;
     return self;
 }
 
 static void worker_close(struct broker_definition_worker *worker) {
     struct operation *self = worker->state;
     if (!self) return;
-    self->is_canceled = true;
-    if (!self->call.abandon) return broker_steps_cancel(&self->steps);
-    self->call.abandon(&self->call);
+    if (self->call.abandon) self->call.abandon(&self->call);
     operation_end(self, RT_ECANCELED, NULL);
 }
 
