@@ -15,25 +15,29 @@ enum { JSON_VALUE_BYTES = 100, SMALL_BODY_BYTES = 64 << 10 };
 
 // ENDING
 
-static void on_released(struct rt_work *work) {
-    struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
+static void call_release(struct broker_steps *steps) {
+    struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     struct amqp_calls *calls = call->calls;
-    if (!call->status) call->status = call->answer || call->printed.size ? 200 : 204;
-    if (call->reply) call->reply(call);
     for (size_t i = 0; i < call->scope_count; i++) amqp_vhost_close(&call->scopes[i].hold);
     rt_list_remove(&call->link);
     broker_principal_fini(&call->principal);
     json_decref(call->answer);
     rt_buf_fini(&call->printed);
-    rt_arena_fini(&call->arena);
     rt_charge_end(&call->body_charge);
-    rt_free(call);
     if (calls->ended) amqp_calls_close(calls, calls->ended);
 }
 
+static void call_end(struct broker_steps *steps, rt_err err) {
+    struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
+    (void)err;
+    if (!call->status) call->status = call->answer || call->printed.size ? 200 : 204;
+    if (call->reply) call->reply(call);
+    broker_steps_end(steps);
+}
+
 // Printing and freeing long lists would stall the loop.
-static void values_release(struct rt_work *work) {
-    struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
+static void values_release(struct broker_steps *steps) {
+    struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     if (call->is_of_port && call->answer) {
         rt_json_print(call->answer, &call->printed);
         json_decref(call->answer);
@@ -49,47 +53,40 @@ void amqp_calls_close(struct amqp_calls *calls, struct rt_task *ended) {
 
 // STEPS
 
-static void step_run(struct rt_task *task) {
-    struct amqp_call *call = rt_container_of(task, struct amqp_call, task);
+static void step_run(struct broker_steps *steps, rt_err err) {
+    struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     amqp_step *step = call->next;
+    (void)err;
     call->next = NULL;
     if (!step && call->step < AMQP_CALL_STEPS_MAX) step = call->operation->steps[call->step++];
     if (step && call->server->is_stopping) amqp_call_refuse(call, 503, "the broker is stopping");
-    if (!step || call->reason)
-        return rt_work_submit(&call->work, call->server->loop, values_release, on_released,
-                              "amqp.answer");
+    if (!step || call->reason) return broker_steps_work(steps, values_release, call_end);
     amqp_call_await(call);
     step(call);
     amqp_call_arrive(call);
 }
 
 void amqp_call_await(struct amqp_call *call) {
-    call->awaited++;
+    broker_steps_await(&call->steps, step_run);
 }
 
 void amqp_call_arrive(struct amqp_call *call) {
-    assert(call->awaited > 0);
-    if (--call->awaited == 0) rt_defer(call->server->loop, &call->task);
+    broker_steps_arrive(&call->steps);
 }
 
-static void job_run(struct rt_work *work) {
-    struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
+static void job_run(struct broker_steps *steps) {
+    struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     call->job(call);
 }
 
-static void on_job_done(struct rt_work *work) {
-    amqp_call_arrive(rt_container_of(work, struct amqp_call, work));
-}
-
 void amqp_call_work(struct amqp_call *call, amqp_step *job) {
-    assert(call->awaited == 1);
+    assert(call->steps.awaited == 1);
     struct rt_account *account = broker_principal_account(&call->principal);
     rt_charge_set(&call->body_charge, rt_flight_budget(call->server->loop, account),
                   call->body_charge.bytes ? call->body_charge.bytes
                                           : sizeof(*call) + call->text.size);
     call->job = job;
-    amqp_call_await(call);
-    rt_work_submit(&call->work, call->server->loop, job_run, on_job_done, "amqp.management");
+    broker_steps_work(&call->steps, job_run, step_run);
 }
 
 json_t *amqp_call_keep(struct amqp_call *call, json_t *value) {
@@ -101,13 +98,13 @@ json_t *amqp_call_keep(struct amqp_call *call, json_t *value) {
 
 struct amqp_call *amqp_call_new(struct amqp_calls *calls, const struct amqp_operation *operation) {
     struct amqp_call *call = RT_NEW(struct amqp_call);
+    broker_steps_open(&call->steps, calls->server->service, &call->arena, call_release);
     call->calls = calls;
     call->server = calls->server;
     call->operation = operation;
     call->kept = json_array();
     call->arguments = amqp_call_keep(call, json_object());
     call->rows = amqp_call_keep(call, json_array());
-    rt_task_init(&call->task, step_run, "amqp.management");
     return call;
 }
 
@@ -136,7 +133,8 @@ void amqp_call_start(struct amqp_call *call) {
     guards_check(call);
     if (is_over_limits(call))
         amqp_call_refuse(call, 429, "too many requests are under way; retry later");
-    rt_defer(call->server->loop, &call->task);
+    amqp_call_await(call);  // the first step has a turn of its own, too
+    amqp_call_arrive(call);
 }
 
 // REFUSALS

@@ -10,8 +10,8 @@
 
 #include "broker/listeners/amqp/session/access.h"
 #include "broker/listeners/amqp/topology/vhost.h"
+#include "broker/service/manage/steps.h"
 #include "broker/service/net/http_port.h"
-#include "runtime/work.h"
 
 enum {
     AMQP_CALL_BODY_BYTES_MAX = 32 << 20,
@@ -49,6 +49,7 @@ struct amqp_calls {
 };
 
 struct amqp_call {
+    struct broker_steps steps;
     struct amqp_calls *calls;
     struct amqp_server *server;
     const struct amqp_operation *operation;
@@ -84,10 +85,8 @@ struct amqp_call {
     struct rt_buf printed;
 
     struct rt_list link;  // private from here
-    size_t step, awaited;
+    size_t step;
     json_t *kept;
-    struct rt_task task;
-    struct rt_work work;
     amqp_step *job;
     struct rt_charge body_charge;
 };
