@@ -31,4 +31,4 @@ gem_library(gem_broker_registry_formats
 gem_library(gem_broker_registry
     SOURCES call.c decoding.c deleting.c listener.c matching.c model.c operating.c port.c reading.c registering.c replication.c routes.c
         settings.c store.c
-    DEPENDS gem_broker_registry_formats gem_broker_definitions gem_broker_documents gem_broker_net gem_broker_service gem_broker_config gem_runtime)
+    DEPENDS gem_broker_registry_formats gem_broker_definitions gem_broker_documents gem_broker_manage gem_broker_net gem_broker_service gem_broker_config gem_runtime)

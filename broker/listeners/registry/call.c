@@ -11,17 +11,20 @@ enum { CALL_MS_MAX = 30000, MESSAGE_SIZE = 2048 };
 
 // WORKERS
 
-static void on_work(struct rt_work *work) {
-    struct registry_call *call = rt_container_of(work, struct registry_call, work);
+static void on_work(struct broker_steps *steps) {
+    struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
     call->job(call);
 }
 
-static void on_worked(struct rt_work *work);
+static void on_worked(struct broker_steps *steps, rt_err err) {
+    struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
+    (void)err;
+    call->then(call);
+}
 
 static void work_submit(struct registry_call *call) {
     call->server->working = call;
-    call->is_busy = true;
-    rt_work_submit(&call->work, call->server->service->loop, on_work, on_worked, "registry.schema");
+    broker_steps_work(&call->steps, on_work, on_worked);
 }
 
 static void worker_release(struct registry_call *call) {
@@ -57,35 +60,22 @@ static void state_clear(struct registry_call *call) {
     call->err = RT_OK;
 }
 
-static void call_free(struct registry_call *call) {
+static void call_release(struct broker_steps *steps) {
+    struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
     state_clear(call);
     json_decref(call->body);
-    rt_arena_fini(&call->arena);
-    rt_free(call);
-}
-
-static void on_worked(struct rt_work *work) {
-    struct registry_call *call = rt_container_of(work, struct registry_call, work);
-    call->is_busy = false;
-    if (call->has_ended)
-        call_free(call);
-    else
-        call->then(call);
 }
 
 // ANSWERS
 
 static void call_end(struct registry_call *call, int status, json_t *answer) {
-    call->has_ended = true;
     rt_list_remove(&call->link);
     rt_fair_queue_remove(&call->server->queued, &call->queued);
-    broker_deadline_stop(&call->deadline);
-    rt_timer_cancel(&call->pause);
     registry_store_leave(&call->wait);
     registry_store_release(call->store);
     call->reply(call->caller, status, answer);
     json_decref(answer);
-    if (!call->is_busy) call_free(call);
+    broker_steps_end(&call->steps);
 }
 
 void registry_answer(struct registry_call *call, json_t *answer) {
@@ -173,20 +163,21 @@ static void on_ready(struct registry_wait *wait, rt_err err) {
         call->run(call);
 }
 
-static void on_deadline(struct broker_deadline *deadline, rt_err err) {
-    registry_refuse(rt_container_of(deadline, struct registry_call, deadline), REGISTRY_TIMED_OUT,
+static void on_deadline(struct broker_steps *steps, rt_err err) {
+    registry_refuse(rt_container_of(steps, struct registry_call, steps), REGISTRY_TIMED_OUT,
                     "%s; a change may have been made",
                     err == RT_ETIMEDOUT ? "The operation has timed out" : broker_no_metadata);
 }
 
-static void on_paused(struct rt_timer *timer) {
-    struct registry_call *call = rt_container_of(timer, struct registry_call, pause);
+static void on_paused(struct broker_steps *steps) {
+    struct registry_call *call = rt_container_of(steps, struct registry_call, steps);
     registry_store_sync(call->store, &call->wait);
 }
 
-void registry_pause(struct registry_call *call) {
-    call->pauses++;
-    rt_timer_after(&call->pause, REGISTRY_PAUSE_MS * RT_NS_PER_MS);
+bool registry_repeat(struct registry_call *call, uint64_t limit_ms) {
+    if (!call->repeat_end_ns)
+        call->repeat_end_ns = rt_loop_now(call->server->service->loop) + limit_ms * RT_NS_PER_MS;
+    return broker_steps_repeat(&call->steps, call->repeat_end_ns, on_paused);
 }
 
 struct registry_call *registry_call_new(struct registry_server *server, const char *space) {
@@ -196,9 +187,30 @@ struct registry_call *registry_call_new(struct registry_server *server, const ch
     call->store = registry_store_hold(&server->stores, space);
     call->model = &call->store->model;
     call->wait = (struct registry_wait){.ready = on_ready, .written = on_written};
-    rt_timer_init(&call->pause, server->service->loop, on_paused, "registry.pause");
     rt_list_push_back(&server->calls, &call->link);
-    broker_deadline_start(&call->deadline, server->service, CALL_MS_MAX, on_deadline);
+    broker_steps_open(&call->steps, server->service, &call->arena, call_release);
+    broker_steps_set_deadline(&call->steps, CALL_MS_MAX, on_deadline);
+    return call;
+}
+
+static void operator_reply(void *caller, int status, json_t *answer) {
+    struct broker_operator_call *passed = caller;
+    if (!passed) return;
+    if (status == 200) return passed->done(passed, BROKER_MANAGE_OK, NULL, json_incref(answer));
+    passed->done(passed, broker_manage_error_of_status(status), rt_json_text_of(answer, "message"),
+                 NULL);
+}
+
+static void operator_abandon(struct broker_operator_call *passed) {
+    ((struct registry_call *)passed->state)->caller = NULL;
+}
+
+struct registry_call *registry_call_for_operator(struct registry_server *server,
+                                                 struct broker_operator_call *passed) {
+    struct registry_call *call = passed->state = registry_call_new(server, passed->space);
+    call->reply = operator_reply;
+    call->caller = passed;
+    passed->abandon = operator_abandon;
     return call;
 }
 

@@ -7,7 +7,7 @@
 
 #include "broker/listeners/registry/formats/schema.h"
 #include "broker/listeners/registry/server.h"
-#include "runtime/work.h"
+#include "broker/service/manage/steps.h"
 
 // Confluent's error codes. The status of HTTP is their first three digits.
 enum registry_error {
@@ -42,6 +42,8 @@ struct registry_call;
 typedef void registry_step(struct registry_call *call);
 
 struct registry_call {
+    struct broker_steps steps;
+
     // Set by the caller before the start. Texts are in `arena`.
     const char *subject;  // "": the whole registry
     const char *item;     // a version, an id or a guid in the path
@@ -69,19 +71,18 @@ struct registry_call {
     rt_err err;
     struct rt_why why;
     const char *level;  // in `arena`
-    unsigned pauses;    // so far
 
     registry_step *run, *job, *then;  // private from here
     struct rt_list link;
     struct rt_fair_queue_member queued;
     struct registry_wait wait;
-    struct broker_deadline deadline;
-    struct rt_work work;
-    struct rt_timer pause;
-    bool is_busy, has_ended;
+    uint64_t repeat_end_ns;  // 0: it was not repeated yet
 };
 
 struct registry_call *registry_call_new(struct registry_server *server, const char *space);
+// The same for a request of the admin API, which gets the reply.
+struct registry_call *registry_call_for_operator(struct registry_server *server,
+                                                 struct broker_operator_call *passed);
 enum registry_need {
     REGISTRY_AT_ONCE,  // the model may be outdated, or not loaded
     REGISTRY_SYNCED,
@@ -106,9 +107,9 @@ void registry_commit(struct registry_call *call, json_t *changes, json_t *answer
 // Runs `job` on a worker, then `then`. The model may have changed by then. If other calls have
 // their turn first, the job finds `schema` zeroed.
 void registry_work(struct registry_call *call, registry_step *job, registry_step *then);
-// For a call without the turn: runs its operation again after a pause and a sync.
-enum { REGISTRY_PAUSE_MS = 200 };
-void registry_pause(struct registry_call *call);
+// For a call without the turn: runs its operation again after a pause and a sync. Returns false
+// instead if it has been repeated for `limit_ms`.
+bool registry_repeat(struct registry_call *call, uint64_t limit_ms);
 
 // HELP FOR STEPS. A function that returns false or NULL has refused the call.
 

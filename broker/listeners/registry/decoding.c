@@ -165,29 +165,13 @@ static void decoding_begin(struct registry_call *call) {
     next_id_decode(call);
 }
 
-static void on_reply(void *caller, int status, json_t *answer) {
-    struct broker_operator_call *passed = caller;
-    if (passed && status == 200)
-        passed->done(passed, BROKER_MANAGE_OK, NULL, json_incref(answer));
-    else if (passed)
-        passed->done(passed, BROKER_MANAGE_UNAVAILABLE, rt_json_text_of(answer, "message"), NULL);
-}
-
-static void on_abandoned(struct broker_operator_call *passed) {
-    ((struct registry_call *)passed->state)->caller = NULL;
-}
-
 void registry_decoding_run(struct broker_operator_door *door, struct broker_operator_call *passed) {
     json_t *ids = ids_list(passed->body);
     const bool has_ids = json_array_size(ids) > 0;
     json_decref(ids);
     if (!has_ids) return passed->done(passed, BROKER_MANAGE_OK, NULL, NULL);
     struct registry_call *call =
-        registry_call_new(rt_container_of(door, struct registry_server, door), passed->space);
+        registry_call_for_operator(rt_container_of(door, struct registry_server, door), passed);
     call->body = json_deep_copy(passed->body);
-    call->reply = on_reply;
-    call->caller = passed;
-    passed->state = call;
-    passed->abandon = on_abandoned;
     registry_call_start(call, REGISTRY_SYNCED, decoding_begin);
 }

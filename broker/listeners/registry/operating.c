@@ -19,18 +19,6 @@ struct asking {
     const struct operation *operation;
 };
 
-static void on_reply(void *caller, int status, json_t *answer) {
-    struct broker_operator_call *passed = caller;
-    if (!passed) return;
-    if (status == 200) return passed->done(passed, BROKER_MANAGE_OK, NULL, json_incref(answer));
-    passed->done(passed, broker_manage_error_of_status(status), rt_json_text_of(answer, "message"),
-                 NULL);
-}
-
-static void call_abandon(struct broker_operator_call *passed) {
-    ((struct registry_call *)passed->state)->caller = NULL;
-}
-
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct asking *freed = rt_container_of(permission, struct asking, permission);
     const struct asking asking = *freed;
@@ -42,16 +30,12 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     if (err || asking.server->idle)
         return passed->done(passed, BROKER_MANAGE_UNAVAILABLE, "Permissions cannot be checked now",
                             NULL);
-    struct registry_call *call = registry_call_new(asking.server, passed->space);
+    struct registry_call *call = registry_call_for_operator(asking.server, passed);
     const char *version = rt_json_text_of(passed->arguments, "version");
     call->subject =
         rt_arena_text(&call->arena, rt_bytes_of(rt_json_text_of(passed->arguments, "subject")));
     call->item = rt_arena_text(&call->arena, rt_bytes_of(*version ? version : "latest"));
     call->query = "defaultToGlobal=true";
-    call->reply = on_reply;
-    call->caller = passed;
-    passed->state = call;
-    passed->abandon = call_abandon;
     registry_call_start(call, REGISTRY_SYNCED, asking.operation->run);
 }
 

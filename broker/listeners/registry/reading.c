@@ -113,8 +113,8 @@ static void by_id_answer(struct registry_call *call) {
     int64_t id = 0;
     if (!used_schema_find(call) && proto_decimal_read(rt_bytes_of(call->item), &id) &&
         id >= REGISTRY_DRAWN_IDS_FIRST && id < REGISTRY_DRAWN_IDS_END &&
-        call->pauses < ARRIVAL_MS / REGISTRY_PAUSE_MS)
-        return registry_pause(call);
+        registry_repeat(call, ARRIVAL_MS))
+        return;
     const json_t *schema = used_schema_get(call);
     if (schema) schema_answer(call, schema, NULL);
 }
