@@ -9,6 +9,7 @@
 #include "cli/servers/meta_commands.h"
 #include "cli/shared/http_fetch.h"
 #include "cli/shared/pause.h"
+#include "runtime/json/find.h"
 #include "runtime/real/real.h"
 
 enum { PAUSE_MS = 200, STEP_SIZE = 300, REFUSED = 3 };
@@ -35,34 +36,33 @@ static void server_next(struct change *change) {
 
 // ANSWERS
 
-static void progress(struct change *change, const char *step, size_t size) {
-    if (strlen(change->step) == size && memcmp(change->step, step, size) == 0) return;
-    snprintf(change->step, sizeof(change->step), "%.*s", (int)size, step);
+static void progress(struct change *change, const char *step) {
+    if (strcmp(change->step, step) == 0) return;
+    snprintf(change->step, sizeof(change->step), "%s", step);
     fprintf(stderr, "geminga meta %s: %s\n", change->question->verb, change->step);
 }
 
 // Returns the sentence of an answer, the value of "step" or "reason".
-static struct rt_bytes sentence_of(const char *body) {
-    static const char *const names[] = {"\"step\" : \"", "\"reason\":\""};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        const char *text = strstr(body, names[i]);
-        if (text) return RT_BYTES(text + strlen(names[i]), strcspn(text + strlen(names[i]), "\""));
-    }
-    return rt_bytes_of(body);
+static const char *sentence_of(const char *body, struct rt_arena *arena) {
+    const char *text = rt_json_find_member(rt_bytes_of(body), "step", arena);
+    if (!text) text = rt_json_find_member(rt_bytes_of(body), "reason", arena);
+    return text ? text : body;
 }
 
 // Returns the exit status, or -1: ask again.
 static int answer_read(struct change *change, const struct rt_http_response *response) {
     const char *body = rt_http_response_text(response);
     int status = response->status;
-    struct rt_bytes sentence = sentence_of(body);
-    if (status == 202) progress(change, (const char *)sentence.data, sentence.size);
-    if (status == 202 || status >= 500) return -1;
-    if (status == 404 || status == 405)
-        sentence = rt_bytes_of("this server is of an older version: update it first");
-    if (status != 200)
-        fprintf(stderr, "geminga meta %s: refused: %.*s\n", change->question->verb,
-                (int)sentence.size, (const char *)sentence.data);
+    struct rt_arena arena = {0};
+    const char *sentence = status == 404 || status == 405
+                               ? "this server is of an older version: update it first"
+                               : sentence_of(body, &arena);
+    const bool asks_again = status == 202 || status >= 500;
+    if (status == 202) progress(change, sentence);
+    if (!asks_again && status != 200)
+        fprintf(stderr, "geminga meta %s: refused: %s\n", change->question->verb, sentence);
+    rt_arena_fini(&arena);
+    if (asks_again) return -1;
     printf("%s%s", body, *body && body[strlen(body) - 1] == '\n' ? "" : "\n");
     return status == 200 ? CLI_OK : REFUSED;
 }
@@ -79,9 +79,9 @@ static int ask_once(struct change *change) {
     rt_err err = http_ask(change->machine, &request, &answer);
     int status = err ? -1 : answer_read(change, &answer.response);
     if (err) {
-        int size = snprintf(text, sizeof(text), "%.200s does not answer: %s", answer.server,
-                            http_err_text(err));
-        progress(change, text, (size_t)size);
+        snprintf(text, sizeof(text), "%.200s does not answer: %s", answer.server,
+                 http_err_text(err));
+        progress(change, text);
         server_next(change);
     }
     rt_http_response_fini(&answer.response);

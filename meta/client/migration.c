@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/json/find.h"
 #include "runtime/log.h"
 
 enum { TEXT_SIZE = 512, NAME_SIZE = 96, AGAIN_S = 5 };
@@ -16,15 +17,9 @@ static void look(struct meta_migration *migration);
 // THE RECORD: {"phase":"COPYING","targetUrl":"oxia://..."}
 
 // Returns the text value of a member, or empty bytes.
-static struct rt_bytes member_text(struct rt_bytes json, const char *name) {
-    const uint8_t *at = memmem(json.data, json.size, name, strlen(name));
-    if (!at) return RT_BYTES(NULL, 0);
-    struct rt_bytes rest = rt_bytes_skip(json, (size_t)(at - json.data) + strlen(name));
-    while (rest.size > 0 && strchr(" \t\r\n:", rest.data[0])) rest = rt_bytes_skip(rest, 1);
-    if (rest.size == 0 || rest.data[0] != '"') return RT_BYTES(NULL, 0);
-    rest = rt_bytes_skip(rest, 1);
-    const uint8_t *end = rest.size > 0 ? memchr(rest.data, '"', rest.size) : NULL;
-    return end ? RT_BYTES(rest.data, (size_t)(end - rest.data)) : RT_BYTES(NULL, 0);
+static struct rt_bytes member_text(struct meta_migration *migration, const char *name) {
+    const char *text = rt_json_find_member(migration->op.data, name, &migration->arena);
+    return rt_bytes_of(text ? text : "");
 }
 
 // Phases that this version does not know count as a running migration.
@@ -46,8 +41,8 @@ static void tell_move(struct meta_migration *migration, struct rt_bytes phase,
     bool has_moved = rt_bytes_equal(phase, RT_BYTES_LITERAL("COMPLETED"));
     snprintf(text, sizeof(text), "the cluster's metadata %s to %.*s (phase %.*s in %s)",
              has_moved ? "has moved" : "is being moved", (int)target.size,
-             target.size ? (const char *)target.data : "", (int)phase.size,
-             phase.size ? (const char *)phase.data : "", (const char *)STATE_PATH.data);
+             (const char *)target.data, (int)phase.size, (const char *)phase.data,
+             (const char *)STATE_PATH.data);
     tell_problem(migration, text);
 }
 
@@ -122,9 +117,9 @@ static void on_looked(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND)
         return failed(migration, "the state of a metadata migration cannot be read", err);
     struct rt_bytes phase = {0};
-    if (!err) phase = member_text(op->data, "\"phase\"");
+    if (!err) phase = member_text(migration, "phase");
     if (!err && !may_write(phase))
-        tell_move(migration, phase, member_text(op->data, "\"targetUrl\""));
+        tell_move(migration, phase, member_text(migration, "targetUrl"));
     else
         join(migration);
 }
