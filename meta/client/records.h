@@ -96,6 +96,8 @@ void meta_record_delete(struct meta_records *records, struct meta_record_op *op,
 // 0.
 void meta_record_delete_read(struct meta_records *records, struct meta_record_op *op,
                              struct rt_bytes path, meta_record_done_fn *done);
+// Deletes the ephemeral record at this path in the background, if the current session owns it.
+void meta_records_delete_own(struct meta_records *records, struct rt_bytes path);
 
 void meta_record_cancel(struct meta_record_op *op);  // completes later with RT_ECANCELED
 

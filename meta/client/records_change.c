@@ -366,3 +366,29 @@ void meta_record_delete_read(struct meta_records *records, struct meta_record_op
     request->made_zxid = read.made_zxid;
     meta_request_go(request, own_step);
 }
+
+struct own_deletion {
+    struct meta_record_op op;
+    struct meta_records *records;
+    struct rt_buf path;
+};
+
+static void own_deletion_end(struct meta_record_op *op, rt_err err) {
+    struct own_deletion *self = rt_container_of(op, struct own_deletion, op);
+    (void)err;
+    rt_buf_fini(&self->path);
+    rt_free(self);
+}
+
+static void on_own_stat(struct meta_record_op *op, rt_err err) {
+    struct own_deletion *self = rt_container_of(op, struct own_deletion, op);
+    if (err || !op->is_own) return own_deletion_end(op, err);
+    meta_record_delete_read(self->records, op, rt_buf_bytes(&self->path), own_deletion_end);
+}
+
+void meta_records_delete_own(struct meta_records *records, struct rt_bytes path) {
+    struct own_deletion *self = RT_NEW(struct own_deletion);
+    self->records = records;
+    rt_buf_append(&self->path, path);
+    meta_record_stat(records, &self->op, rt_buf_bytes(&self->path), on_own_stat);
+}

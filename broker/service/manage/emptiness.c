@@ -110,33 +110,10 @@ void emptiness_announce(struct manage_job *job, broker_step_fn *next) {
 
 // The session may outlast an outage, so the removal goes on without the job and its deadline. If
 // the session has expired, the record may be that of the topic's next owner.
-struct late_removal {
-    struct meta_record_op op;
-    struct meta_records *records;
-    char *path;
-};
-
-static void late_removal_end(struct meta_record_op *op, rt_err err) {
-    struct late_removal *self = rt_container_of(op, struct late_removal, op);
-    (void)err;
-    rt_free(self->path);
-    rt_free(self);
-}
-
-static void on_late_stat(struct meta_record_op *op, rt_err err) {
-    struct late_removal *self = rt_container_of(op, struct late_removal, op);
-    if (err || !op->is_own) return late_removal_end(op, err);
-    meta_record_delete_read(self->records, op, rt_bytes_of(self->path), late_removal_end);
-}
-
 static void on_withdrawn(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err == RT_ETIMEDOUT) {
-        struct late_removal *late = RT_NEW(struct late_removal);
-        late->records = broker_service_records(job->service);
-        late->path = rt_strdup(steps->path);
-        meta_record_stat(late->records, &late->op, rt_bytes_of(late->path), on_late_stat);
-    }
+    if (err == RT_ETIMEDOUT)
+        meta_records_delete_own(broker_service_records(job->service), rt_bytes_of(steps->path));
     job->then(job);
 }
 
