@@ -137,14 +137,14 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     return waits ? BROKER_PUBLISH_WAIT : BROKER_PUBLISH_CONTINUE;
 }
 
-static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_writer *fields) {
+static void before_append(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *append) {
     struct clock *self = clock_of(part);
     if (publish->facts->is_replicated) (void)clock_raise(self, self->original.time_us + 1);
     bool is_estimate = self->state != STATE_RUNNING;
     if (is_estimate && publish->facts->is_marker) return;  // the next search passes it
     self->label_us = clock_raise(self, wall_us(self));
-    broker_clock_label_write(self->label_us, is_estimate, fields);
+    broker_clock_label_write(self->label_us, is_estimate, &append->metadata);
 }
 
 static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
@@ -209,6 +209,6 @@ const struct broker_part_kind broker_part_clock = {
     .destroy = destroy,
     .limit_trim = limit_trim,
     .check_publish = check_publish,
-    .add_entry_metadata = add_entry_metadata,
+    .before_append = before_append,
     .on_append_done = on_append_done,
 };

@@ -134,8 +134,8 @@ static void destroy(struct broker_part *part) {
 
 // STORING
 
-static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_writer *fields) {
+static void before_append(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *append) {
     struct broker_entry_metadata *self = metadata_of(part);
     const struct broker_topic *topic = part->topic;
     const bool adds_time = topic->settings.adds_broker_times || self->needs_times;
@@ -147,7 +147,7 @@ static void add_entry_metadata(struct broker_part *part, struct broker_publish *
         .has_broker_timestamp = adds_time,
         .index = (uint64_t)self->index,
         .has_index = topic->settings.adds_indexes};
-    proto_pb_encode(&proto_pulsar_broker_metadata_message, &metadata, fields);
+    proto_pb_encode(&proto_pulsar_broker_metadata_message, &metadata, &append->metadata);
 }
 
 // STORING THE INDEX
@@ -213,6 +213,6 @@ const struct broker_part_kind broker_part_entry_metadata = {
     .destroy = destroy,
     .limit_trim = limit_trim,
     .save_before_truncate = save_before_truncate,
-    .add_entry_metadata = add_entry_metadata,
+    .before_append = before_append,
     .on_append_done = on_append_done,
 };

@@ -126,18 +126,17 @@ static void pending_add(struct broker_subscription *subscription,
         broker_keys_sent(&subscription->keys, pending->slot, pending->ordinal);
 }
 
-// Counts an entry that is about to be sent, and returns the number of its messages.
-static uint32_t delivery_count(struct broker_consumer *consumer, struct broker_delivery *delivery) {
+// Lets the features change an entry that is about to be sent, counts it, and returns the number of
+// its messages.
+static uint32_t delivery_prepare(struct broker_consumer *consumer,
+                                 struct broker_delivery *delivery) {
     struct broker_subscription *subscription = consumer->subscription;
-    const struct managed_entry *entry = delivery->entry;
+    const uint64_t ordinal = delivery->entry->ordinal;
     struct broker_redelivery *redelivery = NULL;
-    HASH_FIND(hh, subscription->redeliveries, &entry->ordinal, sizeof(entry->ordinal), redelivery);
+    HASH_FIND(hh, subscription->redeliveries, &ordinal, sizeof(ordinal), redelivery);
     delivery->redeliveries = redelivery ? redelivery->count : 0;
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->set_redelivery_count)
-            part->kind->set_redelivery_count(part, consumer, entry->ordinal,
-                                             &delivery->redeliveries);
-    }
+    broker_parts_before_send(consumer, delivery);
+    const struct managed_entry *entry = delivery->entry;
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_SENT, entry->ordinal, entry->ordinal,
                     .subscription = subscription, .consumer = consumer,
                     .count = delivery->redeliveries);
@@ -208,10 +207,9 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
                                uint32_t slot) {
     struct broker_subscription *subscription = consumer->subscription;
     bool is_shared = broker_subscription_is_shared(subscription);
-    if (subscription->is_filtered) (void)broker_parts_cut(consumer, delivery);
     if (delivery->facts->is_chunk && is_shared && chunk_collect(consumer, delivery, slot)) return;
     if (delivery->facts->is_chunk && !is_shared) chunk_follow(subscription, delivery);
-    uint32_t messages = delivery_count(consumer, delivery);
+    uint32_t messages = delivery_prepare(consumer, delivery);
     if (is_shared)
         pending_add(subscription, &(struct broker_pending){.ordinal = delivery->entry->ordinal,
                                                            .consumer = consumer,
@@ -249,7 +247,7 @@ static void chunk_send(struct broker_subscription *subscription,
     pending->sent_ns = rt_loop_now(subscription->topic->loop);
     HASH_DEL(subscription->pending, pending);  // the table is in the order of these times
     HASH_ADD(hh, subscription->pending, ordinal, sizeof(pending->ordinal), pending);
-    (void)delivery_count(message->consumer, &delivery);
+    (void)delivery_prepare(message->consumer, &delivery);
     struct rt_charge *reserved = &message->reserved;
     if (reserved->bytes > facts.parts.payload.size)
         rt_charge_set(reserved, reserved->budget, reserved->bytes - facts.parts.payload.size);

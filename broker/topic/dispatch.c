@@ -190,7 +190,7 @@ static enum broker_dispatch_decision consumer_choose(struct broker_subscription 
     else if (!has_keys(subscription) && !(*consumer = recipient(subscription)))
         decision = BROKER_DISPATCH_WAIT;
     else if (subscription->is_filtered)
-        decision = broker_parts_accept(subscription, delivery, consumer);
+        decision = broker_parts_select_consumer(subscription, delivery, consumer);
     if (decision == BROKER_DISPATCH_DEFER)
         waiting_drop(subscription, delivery->entry, delivery->facts);
     return decision;
@@ -474,28 +474,16 @@ static uint64_t next_new(const struct broker_subscription *subscription) {
     return open;
 }
 
-// Lets the features add to `again`, and returns its lowest ordinal, or 0.
-static uint64_t parts_feed(struct broker_subscription *subscription, uint64_t permits) {
-    if (!broker_subscription_is_shared(subscription)) return 0;
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (!part->kind->release_withheld) continue;
-        part->kind->release_withheld(part, subscription, permits);
-        uint64_t ordinal = next_again(subscription);
-        if (ordinal) return ordinal;
-    }
-    return 0;
-}
-
 // Returns whether a feature may have changed `again`.
-static bool parts_rank(struct broker_subscription *subscription) {
-    bool is_ranked = false;
-    if (subscription->type != BROKER_SUB_SHARED) return false;
+static bool parts_before_read(struct broker_subscription *subscription) {
+    bool is_called = false;
+    if (!broker_subscription_is_shared(subscription)) return false;
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (!part->kind->order_by_priority) continue;
-        part->kind->order_by_priority(part, subscription);
-        is_ranked = true;
+        if (!part->kind->before_shared_read) continue;
+        part->kind->before_shared_read(part, subscription);
+        is_called = true;
     }
-    return is_ranked;
+    return is_called;
 }
 
 static void read_more(struct broker_subscription *subscription, int64_t permits) {
@@ -505,8 +493,7 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
         return read_start(subscription, BROKER_READS_WAITING, ordinal,
                           subscription->next - ordinal);
     ordinal = next_again(subscription);
-    if (!ordinal) ordinal = parts_feed(subscription, (uint64_t)permits);
-    if (parts_rank(subscription)) ordinal = next_again(subscription);
+    if (parts_before_read(subscription)) ordinal = next_again(subscription);
     if (ordinal && ordinal <= last) return again_start(subscription, ordinal, (uint64_t)permits);
     if (subscription->is_filtered) permits = FAR_COUNT_MAX;
     if (has_keys(subscription)) {

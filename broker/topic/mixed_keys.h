@@ -16,8 +16,9 @@
 #include "broker/topic/part.h"
 #include "broker/topic/subscription.h"
 
-// The state of the feature that splits batches (`split_batch` in part.h) begins with this. It tells
-// dispatch which entries go by the key of their own metadata, without a look at their messages.
+// The state of the feature that splits batches begins with this, and the topic points to it. It
+// tells dispatch which entries go by the key of their own metadata, without a look at their
+// messages.
 struct broker_trusted_keys {
     struct broker_part part;
     bool are_all;  // the user vouches for the producers; changes only while there is no consumer

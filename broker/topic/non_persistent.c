@@ -1,5 +1,7 @@
 // Non-persistent topics: an entry is delivered to consumers that have permits now and is dropped
 // for all others. See docs/protocols/pulsar-broker.md, 14.
+#include <assert.h>
+
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/mixed_keys.h"
@@ -56,8 +58,9 @@ static void entry_pass(struct broker_subscription *subscription, const struct ma
         struct broker_consumer *consumer = chosen ? chosen : recipient(subscription, facts);
         if (!consumer) return;
         if (subscription->is_filtered) {
-            if (broker_parts_accept(subscription, &delivery, &consumer)) return;
-            rest = broker_parts_cut(consumer, &delivery);
+            if (broker_parts_select_consumer(subscription, &delivery, &consumer)) return;
+            broker_parts_before_send(consumer, &delivery);
+            rest = delivery.rest;
         }
         if (is_chunk) broker_chunking_route_add(consumer, &chunk);
         deliver(consumer, &delivery);
@@ -89,10 +92,10 @@ void broker_topic_pass(struct broker_topic *topic, const struct broker_entry_fac
     struct broker_subscription *subscription = topic->subscriptions;
     struct broker_pieces *pieces = NULL;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->on_nonpersistent_entry)
-            part->kind->on_nonpersistent_entry(part, facts, payload);
-        if (part->kind->split_batch && facts->is_batch && !pieces)
-            (void)part->kind->split_batch(part, payload, &pieces);
+        if (!part->kind->on_nonpersistent_entry) continue;
+        struct broker_pieces *made = part->kind->on_nonpersistent_entry(part, facts, payload);
+        assert(!made || !pieces);  // only one feature splits batches
+        if (made) pieces = made;
     }
     for (; subscription; subscription = subscription->hh.next) {
         const bool has_keys = subscription->type == BROKER_SUB_KEY_SHARED;

@@ -42,9 +42,9 @@ void broker_parts_end(struct broker_topic *topic) {
     }
 }
 
-enum broker_dispatch_decision broker_parts_accept(struct broker_subscription *subscription,
-                                                  const struct broker_delivery *delivery,
-                                                  struct broker_consumer **consumer) {
+enum broker_dispatch_decision broker_parts_select_consumer(struct broker_subscription *subscription,
+                                                           const struct broker_delivery *delivery,
+                                                           struct broker_consumer **consumer) {
     enum broker_dispatch_decision decision = BROKER_DISPATCH_SEND;
     for (struct broker_part *part = subscription->topic->parts; part && !decision;
          part = part->next) {
@@ -54,13 +54,15 @@ enum broker_dispatch_decision broker_parts_accept(struct broker_subscription *su
     return decision;
 }
 
-const struct broker_batch_acks *broker_parts_cut(struct broker_consumer *consumer,
-                                                 struct broker_delivery *delivery) {
-    const struct broker_batch_acks *rest = NULL;
+void broker_parts_before_send(struct broker_consumer *consumer, struct broker_delivery *delivery) {
     for (struct broker_part *part = consumer->subscription->topic->parts; part; part = part->next) {
-        if (part->kind->filter_batch) rest = part->kind->filter_batch(part, consumer, delivery);
+        if (part->kind->before_send) part->kind->before_send(part, consumer, delivery);
     }
-    return rest;
+}
+
+void broker_append_replace(struct broker_append *append, struct rt_slice entry) {
+    rt_slice_drop(&append->replacement);
+    append->entry = append->replacement = entry;
 }
 
 void broker_note_add(struct broker_note **notes, struct broker_note *note,

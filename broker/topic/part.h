@@ -76,10 +76,23 @@ enum broker_publish_decision {
     BROKER_PUBLISH_CONTINUE,   // the next feature decides; it is stored if all say so
     BROKER_PUBLISH_DUPLICATE,  // not stored: the producer gets a receipt without a position
     BROKER_PUBLISH_REJECT,     // not stored: publish->refusal says why
+    // The entry is a batch, and the pieces in publish->split (pieces.h) are published instead.
+    BROKER_PUBLISH_SPLIT,
     // All features are asked again after broker_topic_resume. Later entries of the same producer
     // wait, too.
     BROKER_PUBLISH_WAIT
 };
+
+// What is about to be appended to the topic's log (`before_append`).
+struct broker_append {
+    struct rt_slice entry;  // changed only by broker_append_replace
+    // Takes protobuf fields for the broker entry metadata that is stored in front of the entry. The
+    // fields of all features must fit into BROKER_ENTRY_HEADROOM.
+    struct rt_writer metadata;
+    struct rt_slice replacement;  // private: the reference to `entry`, once it was replaced
+};
+// Stores `entry` instead of `append->entry`, and takes over the caller's reference.
+void broker_append_replace(struct broker_append *append, struct rt_slice entry);
 
 // What happens to an entry that is about to be dispatched.
 enum broker_dispatch_decision {
@@ -130,28 +143,22 @@ struct broker_part_kind {
 
     // A message of a transaction is about to be published.
     void (*before_txn_publish)(struct broker_topic *topic);
-    // May replace a batch by `*pieces` (pieces.h), each of which passes the next four hooks, or let
-    // the batch wait.
-    enum broker_publish_decision (*split_batch)(struct broker_part *part, struct rt_slice batch,
-                                                struct broker_pieces **pieces);
     // Decides whether the entry is stored.
     enum broker_publish_decision (*check_publish)(struct broker_part *part,
                                                   struct broker_publish *publish,
                                                   struct rt_bytes entry);
-    // Returns what is stored in place of the entry, as a new reference.
-    struct rt_slice (*rewrite_entry)(struct broker_part *part, struct broker_publish *publish,
-                                     struct rt_slice entry);
-    // Appends protobuf fields to the broker entry metadata that is stored in front of the entry.
-    // The fields of all features must fit into BROKER_ENTRY_HEADROOM.
-    void (*add_entry_metadata)(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_writer *fields);
+    // The entry is about to be appended. The feature may replace it, or add metadata.
+    void (*before_append)(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *append);
     // The append has ended with `err`. Called for each entry that `check_publish` let continue,
-    // also if a later feature decided against it: then `err` is RT_EREFUSED, and `rewrite_entry`
-    // and `add_entry_metadata` were not called.
+    // also if a later feature decided against it: then `err` is RT_EREFUSED, and `before_append`
+    // was not called.
     void (*on_append_done)(struct broker_part *part, struct broker_publish *publish, rt_err err);
-    // An entry is published to a non-persistent topic. Replaces the four hooks above.
-    void (*on_nonpersistent_entry)(struct broker_part *part, const struct broker_entry_facts *facts,
-                                   struct rt_slice entry);
+    // Replaces the three hooks above on a non-persistent topic, which stores nothing. Returns NULL,
+    // or the pieces of a batch (pieces.h), which Key_Shared subscriptions get instead of it.
+    struct broker_pieces *(*on_nonpersistent_entry)(struct broker_part *part,
+                                                    const struct broker_entry_facts *facts,
+                                                    struct rt_slice entry);
     // The topic has a new ledger, and the previous one is closed.
     void (*on_ledger_rollover)(struct broker_topic *topic);
 
@@ -178,14 +185,10 @@ struct broker_part_kind {
     // Returns true to pause the subscription until broker_topic_wake.
     bool (*is_dispatch_paused)(const struct broker_part *part,
                                const struct broker_subscription *subscription);
-    // A Shared or Key_Shared subscription has nothing to redeliver, and a consumer has permits. The
-    // feature may add entries that its `next_deliverable` has skipped to `subscription->again`.
-    void (*release_withheld)(struct broker_part *part, struct broker_subscription *subscription,
-                             uint64_t permits);
-    // A Shared subscription is about to read for a consumer with permits. The feature may exchange
-    // the entries in `subscription->again`, and take over new ones by advancing
-    // `subscription->next`.
-    void (*order_by_priority)(struct broker_part *part, struct broker_subscription *subscription);
+    // A Shared or Key_Shared subscription is about to read for a consumer with permits. It reads
+    // the entries in `subscription->again` first. The feature may add or exchange entries there,
+    // and take over new entries by advancing `subscription->next`.
+    void (*before_shared_read)(struct broker_part *part, struct broker_subscription *subscription);
     // Returns the first ordinal at or after `from` that the feature does not withhold. Called
     // before a Shared or Key_Shared subscription reads new entries.
     uint64_t (*next_deliverable)(struct broker_part *part,
@@ -218,14 +221,11 @@ struct broker_part_kind {
                                                      struct broker_subscription *subscription,
                                                      const struct broker_delivery *delivery,
                                                      struct broker_consumer **consumer);
-    // After `select_consumer`: may replace the entry in `delivery` by a smaller batch. Returns the
-    // messages that remain for other consumers, or NULL. Both are valid until the next call.
-    const struct broker_batch_acks *(*filter_batch)(struct broker_part *part,
-                                                    struct broker_consumer *consumer,
-                                                    struct broker_delivery *delivery);
-    // An entry is about to be sent. The feature may change its redelivery count.
-    void (*set_redelivery_count)(struct broker_part *part, struct broker_consumer *consumer,
-                                 uint64_t ordinal, uint32_t *count);
+    // The entry is about to be sent to `consumer`. The feature may change the redelivery count in
+    // `delivery`, or replace a batch by a smaller one, which must stay valid until the next call.
+    // On non-persistent topics it is called only for subscriptions with `is_filtered`.
+    void (*before_send)(struct broker_part *part, struct broker_consumer *consumer,
+                        struct broker_delivery *delivery);
 
     // 8. AN ENTRY IS DELIVERED AGAIN, OR DROPPED
 
@@ -260,11 +260,9 @@ struct broker_part_kind {
     void (*on_producer_removed)(struct broker_part *part, struct broker_producer *producer);
     // A consumer is about to leave. It still has its pending entries.
     void (*before_consumer_remove)(struct broker_part *part, struct broker_consumer *consumer);
-    // A durable subscription is about to be closed, or with `deletes` to be deleted.
+    // A subscription, durable or not, is about to be closed, or with `deletes` to be deleted. The
+    // feature removes its notes.
     void (*before_subscription_close)(struct broker_subscription *subscription, bool deletes);
-    // A subscription, durable or not, is about to be freed. The feature removes its notes.
-    void (*before_subscription_free)(struct broker_part *part,
-                                     struct broker_subscription *subscription);
     // The topic closes, or with `deletes` is deleted. It waits until all holds are dropped.
     void (*on_topic_close)(struct broker_part *part, bool deletes);
     // Frees the part. No operation is under way any more.
@@ -327,12 +325,11 @@ uint64_t broker_parts_next(const struct broker_subscription *subscription, uint6
 uint64_t broker_parts_seeing(const struct broker_topics *topics);
 
 // INTERNAL
-// These ask `select_consumer` and `filter_batch` of all features.
-enum broker_dispatch_decision broker_parts_accept(struct broker_subscription *subscription,
-                                                  const struct broker_delivery *delivery,
-                                                  struct broker_consumer **consumer);
-const struct broker_batch_acks *broker_parts_cut(struct broker_consumer *consumer,
-                                                 struct broker_delivery *delivery);
+// These call `select_consumer` and `before_send` of the topic's features.
+enum broker_dispatch_decision broker_parts_select_consumer(struct broker_subscription *subscription,
+                                                           const struct broker_delivery *delivery,
+                                                           struct broker_consumer **consumer);
+void broker_parts_before_send(struct broker_consumer *consumer, struct broker_delivery *delivery);
 void broker_parts_end(struct broker_topic *topic);
 void broker_commons_stop(struct broker_topics *topics);
 

@@ -142,6 +142,7 @@ struct broker_publish {
     struct broker_producer *producer;
     struct broker_topic *topic;
     struct broker_pieces *pieces;  // the split batch that the entry is part of; NULL: none
+    struct broker_pieces *split;   // set with BROKER_PUBLISH_SPLIT: what replaces the entry
     struct broker_sequenced
         *sequenced;  // for broker/parts/idempotence; NULL: it has no producer id
     struct managed_add add;

@@ -156,20 +156,14 @@ static void checksum_reuse(struct broker_publish *publish, struct rt_bytes label
     publish->add.has_crc32c = true;
 }
 
-// Returns the broker entry metadata with the fields of all parts. Empty: no part has any.
-static struct rt_bytes label_write(struct broker_publish *publish,
-                                   uint8_t memory[BROKER_ENTRY_HEADROOM]) {
-    struct rt_writer fields =
-        rt_writer_over(memory + LABEL_HEAD_SIZE, BROKER_ENTRY_HEADROOM - LABEL_HEAD_SIZE);
-    for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (part->kind->add_entry_metadata) part->kind->add_entry_metadata(part, publish, &fields);
-    }
-    assert(!rt_writer_failed(&fields));
-    if (!fields.written) return (struct rt_bytes){0};
+// Returns the broker entry metadata: a head, and the `size` bytes of fields that `memory` has
+// behind it. Empty if there are no fields.
+static struct rt_bytes label_finish(uint8_t memory[BROKER_ENTRY_HEADROOM], size_t size) {
+    if (!size) return (struct rt_bytes){0};
     struct rt_writer head = rt_writer_over(memory, LABEL_HEAD_SIZE);
     rt_write_be16(&head, LABEL_MAGIC);
-    rt_write_be32(&head, (uint32_t)fields.written);
-    return RT_BYTES(memory, LABEL_HEAD_SIZE + fields.written);
+    rt_write_be32(&head, (uint32_t)size);
+    return RT_BYTES(memory, LABEL_HEAD_SIZE + size);
 }
 
 // Returns a new reference to the label with the entry behind it.
@@ -190,26 +184,25 @@ static struct rt_slice label_prepend(struct rt_loop *loop, struct rt_bytes label
 
 // Appends the entry, with what the parts of the topic add to it.
 static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
-    struct rt_slice stamped = {0}, sent = entry;
+    struct broker_topic *topic = publish->topic;
     uint8_t memory[BROKER_ENTRY_HEADROOM];
-    for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        if (!part->kind->rewrite_entry) continue;
-        entry = part->kind->rewrite_entry(part, publish, entry);
-        rt_slice_drop(&stamped);
-        stamped = entry;
+    struct broker_append self = {
+        .entry = entry,
+        .metadata = rt_writer_over(memory + LABEL_HEAD_SIZE, sizeof(memory) - LABEL_HEAD_SIZE)};
+    for (struct broker_part *part = topic->parts; part; part = part->next) {
+        if (part->kind->before_append) part->kind->before_append(part, publish, &self);
     }
-    bool is_as_sent = entry.data == sent.data;
-    struct rt_bytes label = label_write(publish, memory);
+    assert(!rt_writer_failed(&self.metadata));
+    bool is_as_sent = self.entry.data == entry.data;
+    struct rt_bytes label = label_finish(memory, self.metadata.written);
     if (label.size) {
         bool has_headroom = is_as_sent && publish->producer->has_headroom && !publish->pieces;
-        entry = label_prepend(publish->topic->loop, label, entry, has_headroom);
-        rt_slice_drop(&stamped);
-        stamped = entry;
+        broker_append_replace(&self, label_prepend(topic->loop, label, self.entry, has_headroom));
     }
-    rt_err err = managed_ledger_append(publish->topic->log, &publish->add, entry, on_added);
+    rt_err err = managed_ledger_append(topic->log, &publish->add, self.entry, on_added);
     publish->is_appended = !err;
     if (!err && is_as_sent) checksum_reuse(publish, label);
-    rt_slice_drop(&stamped);
+    rt_slice_drop(&self.replacement);
     return err;
 }
 
@@ -238,12 +231,15 @@ static void hold_back(struct broker_publish *publish, struct rt_slice entry) {
     rt_list_push_back(topic->held_back, &held->link);
 }
 
+static void pieces_submit(struct broker_publish *whole, struct broker_pieces *pieces);
+
 // Stores the entry if all parts agree.
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
     publish->facts = facts;
     enum broker_publish_decision decision = parts_decide(publish, rt_slice_bytes(entry));
     if (decision == BROKER_PUBLISH_WAIT) return hold_back(publish, entry);
+    if (decision == BROKER_PUBLISH_SPLIT) return pieces_submit(publish, publish->split);
     if (decision == BROKER_PUBLISH_REJECT)
         return refuse(publish, publish->refusal.reason, publish->refusal.why);
     if (decision == BROKER_PUBLISH_DUPLICATE) {
@@ -312,26 +308,11 @@ static void pieces_submit(struct broker_publish *whole, struct broker_pieces *pi
     }
 }
 
-static void batch_submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
-                         struct rt_slice entry) {
-    for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
-        struct broker_pieces *pieces = NULL;
-        if (!part->kind->split_batch) continue;
-        if (part->kind->split_batch(part, entry, &pieces) == BROKER_PUBLISH_WAIT)
-            return hold_back(publish, entry);
-        if (pieces) return pieces_submit(publish, pieces);
-    }
-    submit(publish, facts, entry);
-}
-
 // PUBLISHING
 
 static void entry_submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                          struct rt_slice entry) {
     if (publish->producer->is_held_back) return hold_back(publish, entry);
-    // Idempotent producers rely on a batch being stored whole or not at all.
-    if (facts->is_batch && !facts->is_marker && !publish->sequenced)
-        return batch_submit(publish, facts, entry);
     submit(publish, facts, entry);
 }
 

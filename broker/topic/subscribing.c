@@ -234,20 +234,15 @@ void broker_cursor_drop(struct broker_cursor_change *change) {
         managed_cursor_close(change->cursor, &change->closed);
 }
 
-static void cursor_end(struct broker_subscription *subscription, bool deletes,
-                       struct broker_ending *ending) {
-    const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
+static struct broker_cursor_change *cursor_end_begin(struct broker_subscription *subscription,
+                                                     bool deletes, struct broker_ending *ending) {
     struct broker_cursor_change *change =
         change_new(subscription->topic, rt_bytes_of(subscription->name));
     change->cursor = subscription->cursor;
     change->holds = 1;
     change->deletes = deletes && !subscription->topic->keeping;
     change->ending = ending;
-    for (; *kind; kind++) {
-        if ((*kind)->before_subscription_close)
-            (*kind)->before_subscription_close(subscription, deletes);
-    }
-    broker_cursor_drop(change);
+    return change;
 }
 
 static void on_idle(struct broker_subscription *subscription) {
@@ -260,7 +255,13 @@ void broker_subscription_end(struct broker_subscription *subscription, bool dele
                              struct broker_ending *ending) {
     struct broker_topic *topic = subscription->topic;
     struct broker_subscription **table = table_of(topic, rt_bytes_of(subscription->name));
-    if (subscription->cursor) cursor_end(subscription, deletes, ending);
+    struct broker_cursor_change *change =
+        subscription->cursor ? cursor_end_begin(subscription, deletes, ending) : NULL;
+    for (const struct broker_part_kind *const *kind = topic->topics->parts; *kind; kind++) {
+        if ((*kind)->before_subscription_close)
+            (*kind)->before_subscription_close(subscription, deletes);
+    }
+    if (change) broker_cursor_drop(change);
     HASH_DEL(*table, subscription);
     subscription->is_fenced = true;
     broker_topic_hold(topic);

@@ -43,6 +43,8 @@ struct broker_delivery {
     uint32_t redeliveries;
     // Messages of a batch that are not acknowledged; NULL: all.
     const struct broker_batch_acks *batch;
+    // Set by `before_send` (part.h): messages of the batch that are left for other consumers.
+    const struct broker_batch_acks *rest;
 };
 
 // Callbacks to the connection. They run during a dispatch and must not change the subscription.
@@ -178,7 +180,7 @@ struct broker_subscription {
     bool is_lost;
     // The next entry is damaged in all copies, or in tiered storage. It is tried again and again.
     bool is_unreadable;
-    bool is_ranked;      // if it is Shared, a feature orders its entries (`order_by_priority`)
+    bool is_ranked;      // if it is Shared, a feature orders its entries (`before_shared_read`)
     bool is_system;      // the cursor `__compaction`: nothing expires or is skipped
     bool has_oversized;  // a consumer may have an `oversized_size`
     bool is_mirror;      // see mirror.h

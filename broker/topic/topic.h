@@ -24,6 +24,7 @@
 struct broker_keeping;
 struct broker_topics;
 struct broker_topic;
+struct broker_trusted_keys;
 struct broker_whole;
 struct topic_policies;
 struct txn_coordinators;
@@ -129,6 +130,7 @@ struct broker_topic {
     struct broker_subscription *cursors;
     struct broker_cursor_change *changes;  // uthash by name: cursors being opened or closed
     struct broker_whole *whole;            // its partitioned topic (properties.h); NULL: none
+    const struct broker_trusted_keys *trusted_keys;  // mixed_keys.h; NULL: it splits no batches
     struct broker_traffic *in, *out;
     struct broker_writes *writes;     // NULL: no entry was stored since it was loaded
     uint64_t throttled;               // how often a publish rate limit made a producer wait

@@ -192,7 +192,7 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
                                                   const struct broker_entry_facts *facts) {
     struct broker_topic *topic = subscription->topic;
     if (facts->deliver_at_ms <= 0 || !topic->settings.delays) return BROKER_DISPATCH_SEND;
-    // An entry in `again` may be new, if a feature has chosen it (`order_by_priority` in part.h).
+    // An entry in `again` may be new, if a feature has chosen it (`before_shared_read` in part.h).
     if (subscription->reads == BROKER_READS_WAITING || !broker_subscription_is_shared(subscription))
         return BROKER_DISPATCH_SEND;
     uint64_t at_ms = (uint64_t)facts->deliver_at_ms + 1;  // clients cut off fractions

@@ -304,18 +304,20 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
 }
 
 // Slows down all producers of the topic, since it is not known which one sent the entry.
-static void groups_pass(struct broker_part *part, const struct broker_entry_facts *facts,
-                        struct rt_slice entry) {
+static struct broker_pieces *groups_pass(struct broker_part *part,
+                                         const struct broker_entry_facts *facts,
+                                         struct rt_slice entry) {
     struct group *group = member_of(part)->group;
-    if (!group) return;
+    if (!group) return NULL;
     charge(group, BROKER_FLOW_PUBLISH, facts->messages, entry.size);
     uint64_t wait_ns = publish_wait(group);
-    if (!wait_ns) return;
+    if (!wait_ns) return NULL;
     part->topic->throttled++;
     rt_list_each (node, &part->topic->producers) {
         struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
         producer->events->throttled(producer, wait_ns);
     }
+    return NULL;
 }
 
 // DISPATCH. What the topic has delivered is known from its statistics.

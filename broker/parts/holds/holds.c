@@ -30,8 +30,8 @@ void broker_holds_end_ticket(struct broker_topic *topic) {
     holds_of(topic)->ticket = 0;
 }
 
-static void holds_free(struct broker_part *part, struct broker_subscription *subscription) {
-    struct broker_note *note = broker_note_of(subscription->notes, part->kind);
+static void hold_free(struct broker_subscription *subscription) {
+    struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holds);
     if (!note) return;
     broker_note_remove(&subscription->notes, note);
     rt_free(rt_container_of(note, struct broker_hold, note));
@@ -45,7 +45,7 @@ struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uin
     struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holds);
     struct broker_hold *hold = note ? rt_container_of(note, struct broker_hold, note) : NULL;
     if (hold && hold->count == holders) return hold;
-    holds_free(&holds_of(subscription->topic)->part, subscription);
+    hold_free(subscription);
     hold = rt_alloc_zero(1, sizeof(*hold) + holders * sizeof(hold->holders[0]));
     hold->count = holders;
     broker_note_add(&subscription->notes, &hold->note, &broker_part_holds);
@@ -99,9 +99,13 @@ static enum broker_dispatch_decision holds_see(struct broker_subscription *subsc
     return matches ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
 }
 
+static void before_subscription_close(struct broker_subscription *subscription, bool) {
+    hold_free(subscription);
+}
+
 const struct broker_part_kind broker_part_holds = {
     .name = "holds",
     .filter_entry = holds_see,
-    .before_subscription_free = holds_free,
+    .before_subscription_close = before_subscription_close,
     .destroy = destroy,
 };

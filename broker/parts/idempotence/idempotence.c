@@ -431,9 +431,8 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
 
 // Runs right before the append. The demand that was made when the batch came may have ended while
 // it waited here, and nothing adds replicas to a stored batch before its retry is acknowledged.
-static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_writer *fields) {
-    (void)fields;
+static void before_append(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *) {
     if (publish->sequenced && publish->sequenced->acks_min > 1)
         managed_ledger_demand_acks(part->topic->log, publish->sequenced->acks_min);
 }
@@ -484,6 +483,6 @@ const struct broker_part_kind broker_part_idempotence = {
     .save_before_truncate = save_before_truncate,
     .is_producer_ready = is_producer_ready,
     .check_publish = check_publish,
-    .add_entry_metadata = add_entry_metadata,
+    .before_append = before_append,
     .on_append_done = on_append_done,
 };

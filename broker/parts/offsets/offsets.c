@@ -425,8 +425,8 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
     return stamp;
 }
 
-static void offsets_stamp(struct broker_part *part, struct broker_publish *publish,
-                          struct rt_writer *fields) {
+static void before_append(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *append) {
     struct broker_offsets *self = offsets_of(part);
     struct publish_note *note = broker_publish_note(part, publish);
     if (!self->is_known) return;
@@ -440,7 +440,7 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
         window->timestamp = note->timestamp;
     struct broker_offset_stamp stamp = stamp_take(self, publish->facts->messages);
     publish->offset = stamp.offset;
-    broker_offset_stamp_write(&stamp, fields);
+    broker_offset_stamp_write(&stamp, &append->metadata);
 }
 
 static void entry_stored(struct broker_offsets *self, int64_t offset, struct broker_segment entry) {
@@ -628,7 +628,7 @@ const struct broker_part_kind broker_part_offsets = {
     .limit_trim = offsets_trim,
     .save_before_truncate = offsets_save,
     .check_publish = check_publish,
-    .add_entry_metadata = offsets_stamp,
+    .before_append = before_append,
     .on_append_done = on_append_done,
     .on_dispatch_wake = on_dispatch_wake,
 };

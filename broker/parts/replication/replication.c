@@ -547,11 +547,13 @@ static void on_periodic_check(struct broker_part *part) {
                                config->replication.idle_s * RT_NS_PER_S);
 }
 
-static void on_nonpersistent_entry(struct broker_part *part, const struct broker_entry_facts *facts,
-                                   struct rt_slice entry) {
+static struct broker_pieces *on_nonpersistent_entry(struct broker_part *part,
+                                                    const struct broker_entry_facts *facts,
+                                                    struct rt_slice entry) {
     const struct replication *self = rt_container_of(part, struct replication, part);
     rt_list_each (node, &self->replicators)
         broker_replicator_pass(rt_container_of(node, struct broker_replicator, link), facts, entry);
+    return NULL;
 }
 
 static enum broker_publish_decision check_publish(struct broker_part *part,

@@ -13,15 +13,8 @@ enum { MERGED_ENTRIES = 1000 };
 // ranges, where a consumer would then take the messages of other ranges.
 enum { SEPARATING_MS = 30000 };
 
-// Returns NULL if the topic does not split batches.
-static const struct broker_trusted_keys *trusted_of(const struct broker_topic *topic) {
-    const struct broker_part *part = topic->parts;
-    while (part && !part->kind->split_batch) part = part->next;
-    return part ? rt_container_of(part, const struct broker_trusted_keys, part) : NULL;
-}
-
 static bool is_trusted(const struct broker_topic *topic, uint64_t ordinal) {
-    const struct broker_trusted_keys *trusted = trusted_of(topic);
+    const struct broker_trusted_keys *trusted = topic->trusted_keys;
     return trusted && (trusted->are_all || (trusted->first <= ordinal && ordinal < trusted->end));
 }
 
@@ -102,7 +95,7 @@ void broker_mixed_keys_pass(struct broker_subscription *subscription,
                             const struct broker_entry_facts *facts) {
     struct broker_keys *keys = &subscription->keys;
     if (keys->merged || keys->is_loose || keys->is_sticky || facts->messages < 2) return;
-    const struct broker_trusted_keys *trusted = trusted_of(subscription->topic);
+    const struct broker_trusted_keys *trusted = subscription->topic->trusted_keys;
     if (!(trusted && trusted->are_all) && has_encryption_keys(facts))
         broker_keys_merge(keys, broker_keys_slot(keys, broker_entry_hash(facts)));
 }

@@ -71,10 +71,6 @@ struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
 
 void broker_subscription_free(struct broker_subscription *subscription) {
     assert(!subscription->is_reading && rt_list_is_empty(&subscription->consumers));
-    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
-        if (part->kind->before_subscription_free)
-            part->kind->before_subscription_free(part, subscription);
-    }
     rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
     rt_account_wait_cancel(&subscription->turn_wait);
     rt_timer_cancel(&subscription->throttle);

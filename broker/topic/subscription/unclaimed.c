@@ -195,7 +195,8 @@ static void unclaimed_claim(struct broker_subscription *subscription) {
 // Deleting the last subscription frees its backlog.
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_topic *topic = subscription->topic;
-    if (!deletes || topic->keeping || !is_followed(topic, rt_bytes_of(subscription->name)) ||
+    if (!deletes || !subscription->cursor || topic->keeping ||
+        !is_followed(topic, rt_bytes_of(subscription->name)) ||
         is_subscribed(topic, subscription) || broker_topic_subscribing(topic))
         return;
     struct record record = record_load(topic);

@@ -49,6 +49,15 @@ class Chunks(RetryCase):
         wait_until("all are acknowledged", lambda: len(got) == 3 and not self.backlog())
         self.assertEqual(sorted(got), [(b"a", SIZE), (b"b", SIZE), (b"c", SIZE)])
 
+    def test_a_filter_passes_or_drops_all_chunks_of_a_message(self):
+        self.check(204, "PUT", f"{self.path}/subscription/s", {"properties": {"queue.filter": "colour = 'red'"}})
+        consumer = self.subscribe()
+        self.send_large("a", colour="blue")
+        self.send_large("b", colour="red")
+        consumer.acknowledge(self.expect_large(consumer, "b"))
+        wait_until("all are acknowledged", lambda: not self.backlog())
+        self.assertEqual(self.figures()["filterAcceptedMsgCount"], 2)
+
     def test_the_message_that_kills_its_consumers_is_the_only_dead_letter_and_can_be_sent_back(self):
         self.create("--max", "0")
         self.send_large("pb")

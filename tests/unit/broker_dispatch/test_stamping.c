@@ -33,10 +33,10 @@ static void load(struct stage *stage) {
 
 static void publish(struct stage *stage) {
     uint8_t label[BROKER_ENTRY_HEADROOM];
-    struct rt_writer fields = rt_writer_over(label, sizeof(label));
+    struct broker_append append = {.metadata = rt_writer_over(label, sizeof(label))};
     struct broker_publish publish = {.stored = {.messages = 3}};
-    broker_part_entry_metadata.add_entry_metadata(stage->topic.parts, &publish, &fields);
-    stored = entry_of(stage, RT_BYTES(label, fields.written), "batch of three");
+    broker_part_entry_metadata.before_append(stage->topic.parts, &publish, &append);
+    stored = entry_of(stage, RT_BYTES(label, append.metadata.written), "batch of three");
     stage_store(stage, stored);
 }
 
@@ -107,7 +107,7 @@ static int64_t offset_after_failures(struct stage *stage) {
     struct broker_offsets *offsets = RT_NEW(struct broker_offsets);
     struct broker_publish publishes[3];
     uint8_t label[3 * BROKER_ENTRY_HEADROOM];
-    struct rt_writer fields = rt_writer_over(label, sizeof(label));
+    struct broker_append append = {.metadata = rt_writer_over(label, sizeof(label))};
     offsets->is_known = true;
     offsets->next = offsets->segments.end.offset = 10;
     rt_list_init(&offsets->queries);
@@ -117,7 +117,7 @@ static int64_t offset_after_failures(struct stage *stage) {
             (struct broker_publish){.topic = &stage->topic, .facts = &facts, .is_appended = true};
         for (unsigned failed = 0; i == 2 && failed < 2; failed++)
             broker_part_offsets.on_append_done(&offsets->part, &publishes[failed], RT_EUNREACHABLE);
-        broker_part_offsets.add_entry_metadata(&offsets->part, &publishes[i], &fields);
+        broker_part_offsets.before_append(&offsets->part, &publishes[i], &append);
     }
     broker_parts_end(&stage->topic);
     return publishes[2].offset;

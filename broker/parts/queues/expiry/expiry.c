@@ -103,31 +103,30 @@ static void wrong_note(struct expiry *self, const struct broker_publish *publish
 }
 
 // An earlier row may have changed the entry since its facts were read.
-static struct rt_slice entry_stamp(struct rt_loop *loop, struct rt_slice entry,
-                                   const struct expiry_stamp *stamp) {
+static void entry_stamp(struct rt_loop *loop, struct broker_append *append,
+                        const struct expiry_stamp *stamp) {
     struct proto_pulsar_entry parts;
     struct rt_buf made = {0};
     char text[24];
     snprintf(text, sizeof(text), "%" PRIu64, stamp->deadline_ms);
     const struct proto_pulsar_property added = {rt_bytes_of(stamp->property), rt_bytes_of(text)};
     const struct broker_entry_edit edit = {.added = &added, .added_count = 1};
-    if (proto_pulsar_entry_decode(rt_slice_bytes(entry), &parts) ||
+    if (proto_pulsar_entry_decode(rt_slice_bytes(append->entry), &parts) ||
         broker_entry_edit(&parts, &edit, &made))
-        return rt_slice_hold(entry);
-    struct rt_slice stamped = rt_slice_copy(rt_loop_slabs(loop), NULL, rt_buf_bytes(&made));
+        return;
+    broker_append_replace(append, rt_slice_copy(rt_loop_slabs(loop), NULL, rt_buf_bytes(&made)));
     rt_buf_fini(&made);
-    return stamped;
 }
 
-static struct rt_slice rewrite_entry(struct broker_part *part, struct broker_publish *publish,
-                                     struct rt_slice entry) {
+static void before_append(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *append) {
     struct expiry *self = rt_container_of(part, struct expiry, part);
-    if (!self->is_on || publish->facts->is_marker) return rt_slice_hold(entry);
+    if (!self->is_on || publish->facts->is_marker) return;
     const struct expiry_stamp stamp =
         expiry_stamp_of(publish->facts, broker_stats_now_ms(part->topic->topics), self->ceiling_ms);
     if (stamp.wrong) wrong_note(self, publish, stamp.wrong);
     if (stamp.is_mortal && !self->has_mortals) mortals_note(self);
-    return stamp.property ? entry_stamp(part->topic->loop, entry, &stamp) : rt_slice_hold(entry);
+    if (stamp.property) entry_stamp(part->topic->loop, append, &stamp);
 }
 
 // SUBSCRIPTIONS
@@ -139,12 +138,6 @@ static void on_subscription_open(struct broker_subscription *subscription) {
 
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     (void)deletes;  // nothing is stored
-    expiring_free(expiring_of(subscription));
-}
-
-static void before_subscription_free(struct broker_part *part,
-                                     struct broker_subscription *subscription) {
-    (void)part;
     expiring_free(expiring_of(subscription));
 }
 
@@ -218,11 +211,10 @@ const struct broker_part_kind broker_part_expiry = {
     .filter_entry = filter_entry,
     .filters_compacted = true,
     .destroy = destroy,
-    .rewrite_entry = rewrite_entry,
+    .before_append = before_append,
     .on_dispatch_wake = on_dispatch_wake,
     .is_entry_withheld = is_entry_withheld,
     .is_chunk_needed = expiring_keeps_chunk,
-    .before_subscription_free = before_subscription_free,
     .get_blocked_reason = get_blocked_reason,
     .add_stats = add_stats,
 };

@@ -201,7 +201,9 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
     const struct filter_view view = filter_view_of(self, delivery);
     bool is_unsteady = layout_choose(self, group, &view, ordinal);
     enum filter_doubt doubt = doubt_of(self, group, &view, ordinal, is_unsteady);
-    enum form form = form_choose(self, member, &view, ordinal, doubt);
+    // All chunks of a message are sent whole, also if the filter has changed since the first one.
+    enum form form =
+        delivery->facts->is_chunk ? FORM_STORED : form_choose(self, member, &view, ordinal, doubt);
     uint32_t rest = 0;
     // Most clients never name the whole of a batch that came with an `ack_set`.
     if (doubt && form != FORM_PADDED && self->subscription->cursor) delivery->batch = NULL;

@@ -7,7 +7,8 @@
 
 #include "broker/parts/queues/filters/workbench.h"
 
-// The hook `filter_batch`.
+// Replaces a batch in `delivery` by the messages that `member` wants. Returns those that are left
+// for other consumers, or NULL.
 const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *self,
                                                  const struct filter_member *member,
                                                  struct broker_delivery *delivery);

@@ -58,10 +58,8 @@ static void sweeper_close(struct filter_subscription *self) {
     self->sweeper = NULL;
 }
 
-static void before_subscription_free(struct broker_part *part,
-                                     struct broker_subscription *subscription) {
+static void before_subscription_close(struct broker_subscription *subscription, bool) {
     struct filter_subscription *self = filter_subscription_of(subscription);
-    (void)part;
     if (!self) return;
     sweeper_close(self);
     filter_change_abandon(self);
@@ -71,12 +69,8 @@ static void before_subscription_free(struct broker_part *part,
     broker_ordinal_set_clear(&self->kept);
     rt_list_remove(&self->link);
     broker_note_remove(&subscription->notes, &self->note);
+    subscription->is_filtered = false;
     rt_free(self);
-}
-
-static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
-    (void)deletes;
-    if (subscription->is_filtered) sweeper_close(filter_subscription_of(subscription));
 }
 
 static void on_topic_close(struct broker_part *part, bool deletes) {
@@ -280,19 +274,17 @@ static enum broker_dispatch_decision select_consumer(struct broker_part *part,
     return filter_entry_accept(filter_subscription_of(subscription), delivery, consumer);
 }
 
-static const struct broker_batch_acks *filter_batch(struct broker_part *part,
-                                                    struct broker_consumer *consumer,
-                                                    struct broker_delivery *delivery) {
-    (void)part;
-    return filter_entry_cut(filter_subscription_of(consumer->subscription),
-                            filter_member_of(consumer), delivery);
+static void before_send(struct broker_part *, struct broker_consumer *consumer,
+                        struct broker_delivery *delivery) {
+    if (!consumer->subscription->is_filtered) return;
+    delivery->rest = filter_entry_cut(filter_subscription_of(consumer->subscription),
+                                      filter_member_of(consumer), delivery);
 }
 
-static void release_withheld(struct broker_part *part, struct broker_subscription *subscription,
-                             uint64_t permits) {
-    (void)part;
-    (void)permits;  // each group has its own
-    if (subscription->is_filtered) filter_kept_feed(filter_subscription_of(subscription));
+// Entries that were kept for a group are offered once nothing else waits for redelivery.
+static void before_shared_read(struct broker_part *, struct broker_subscription *subscription) {
+    if (subscription->is_filtered && !broker_ordinal_set_next(&subscription->again, 1))
+        filter_kept_feed(filter_subscription_of(subscription));
 }
 
 // REPORTING
@@ -332,7 +324,6 @@ static void add_stats(const struct broker_part *part,
 const struct broker_part_kind broker_part_filters = {
     .name = "filters",
     .on_settings_change = on_settings_change,
-    .before_subscription_close = before_subscription_close,
     .on_cursor_reset = on_cursor_reset,
     .reject_consumer = reject_consumer,
     .on_consumer_added = on_consumer_added,
@@ -342,9 +333,9 @@ const struct broker_part_kind broker_part_filters = {
     .is_dispatch_paused = is_dispatch_paused,
     .on_dispatch_wake = on_dispatch_wake,
     .select_consumer = select_consumer,
-    .filter_batch = filter_batch,
+    .before_send = before_send,
     .before_consumer_remove = before_consumer_remove,
-    .before_subscription_free = before_subscription_free,
-    .release_withheld = release_withheld,
+    .before_subscription_close = before_subscription_close,
+    .before_shared_read = before_shared_read,
     .get_blocked_reason = get_blocked_reason,
     .add_stats = add_stats};

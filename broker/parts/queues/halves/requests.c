@@ -94,19 +94,19 @@ static struct half_append *append_of(struct rt_list *node) {
 }
 
 // An entry whose metadata cannot be edited is stored without a stamp, and a replay judges it again.
-struct rt_slice staging_stamps(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_slice entry) {
-    const struct half_append *append = append_of(staging_of_part(part)->appends.prev);
+void staging_stamps(struct broker_part *part, struct broker_publish *publish,
+                    struct broker_append *append) {
+    const struct half_append *half = append_of(staging_of_part(part)->appends.prev);
     struct broker_entry_facts facts;
     struct rt_buf stamped = {0};
-    assert(append->publish == publish);
-    if (append->keeps_entry) return rt_slice_hold(entry);
-    rt_err err = broker_entry_facts(rt_slice_bytes(entry), &facts);
-    if (!err) err = half_record_stamp(&facts, &append->record, append->fault, &stamped);
-    entry = err ? rt_slice_hold(entry)
-                : rt_slice_copy(rt_loop_slabs(part->topic->loop), NULL, rt_buf_bytes(&stamped));
+    assert(half->publish == publish);
+    if (half->keeps_entry) return;
+    rt_err err = broker_entry_facts(rt_slice_bytes(append->entry), &facts);
+    if (!err) err = half_record_stamp(&facts, &half->record, half->fault, &stamped);
+    if (!err)
+        broker_append_replace(
+            append, rt_slice_copy(rt_loop_slabs(part->topic->loop), NULL, rt_buf_bytes(&stamped)));
     rt_buf_fini(&stamped);
-    return entry;
 }
 
 // An entry that the log has not taken ends at once, and the others end in the order of the log.

@@ -108,8 +108,8 @@ void staging_verdict_finish(struct broker_halves *self, struct broker_half_verdi
 // REQUESTS of clients and operators (requests.c)
 enum broker_publish_decision staging_publish(struct broker_part *part,
                                              struct broker_publish *publish, struct rt_bytes entry);
-struct rt_slice staging_stamps(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_slice entry);
+void staging_stamps(struct broker_part *part, struct broker_publish *publish,
+                    struct broker_append *append);
 void staging_stored(struct broker_part *part, struct broker_publish *publish, rt_err err);
 void staging_verdicts_resume(struct broker_halves *self);
 

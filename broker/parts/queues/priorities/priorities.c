@@ -53,7 +53,8 @@ uint32_t broker_priorities_fairness(const struct broker_subscription *subscripti
     return ranking ? ranking->fairness : 0;
 }
 
-static void order_by_priority(struct broker_part *part, struct broker_subscription *subscription) {
+static void before_shared_read(struct broker_part *part, struct broker_subscription *subscription) {
+    if (subscription->type != BROKER_SUB_SHARED) return;
     struct priority_ranking *ranking = ranking_of(subscription);
     if (!self_of(part)->is_on || subscription->is_system || subscription->is_mirror) return;
     if (!ranking) {
@@ -65,25 +66,23 @@ static void order_by_priority(struct broker_part *part, struct broker_subscripti
     priority_ranking_choose(ranking, &self_of(part)->index, subscription);
 }
 
-// NOLINTBEGIN(readability-non-const-parameter): the table of parts gives the type
-static void set_redelivery_count(struct broker_part *part, struct broker_consumer *consumer,
-                                 uint64_t ordinal, uint32_t *count) {
+static void before_send(struct broker_part *, struct broker_consumer *consumer,
+                        struct broker_delivery *delivery) {
     struct priority_ranking *ranking = ranking_of(consumer->subscription);
-    (void)part;
-    (void)count;
-    if (ranking) priority_ranking_count_sent(ranking, ordinal);
+    if (ranking) priority_ranking_count_sent(ranking, delivery->entry->ordinal);
 }
-// NOLINTEND(readability-non-const-parameter)
 
-static void before_subscription_free(struct broker_part *part,
-                                     struct broker_subscription *subscription) {
+static void ranking_free(struct broker_subscription *subscription) {
     struct priority_ranking *ranking = ranking_of(subscription);
-    (void)part;
     if (!ranking) return;
     broker_note_remove(&subscription->notes, &ranking->note);
     subscription->is_ranked = false;
     priority_ranking_fini(ranking);
     rt_free(ranking);
+}
+
+static void before_subscription_close(struct broker_subscription *subscription, bool) {
+    ranking_free(subscription);
 }
 
 // The subscription may have entries whose labels are not known.
@@ -143,7 +142,7 @@ static void switch_off(struct priorities *self) {
     priority_index_close(&self->index);
     HASH_ITER (hh, self->part.topic->subscriptions, subscription, next) {
         bool is_ranked = ranking_of(subscription) && subscription->type == BROKER_SUB_SHARED;
-        before_subscription_free(&self->part, subscription);
+        ranking_free(subscription);
         if (is_ranked) broker_subscription_disconnect(subscription);
     }
 }
@@ -298,9 +297,9 @@ const struct broker_part_kind broker_part_priorities = {
     .on_periodic_check = on_periodic_check,
     .check_publish = check_publish,
     .on_append_done = on_append_done,
-    .set_redelivery_count = set_redelivery_count,
-    .before_subscription_free = before_subscription_free,
-    .order_by_priority = order_by_priority,
+    .before_send = before_send,
+    .before_subscription_close = before_subscription_close,
+    .before_shared_read = before_shared_read,
     .get_blocked_reason = get_blocked_reason,
     .add_stats = add_stats,
 };

@@ -205,16 +205,17 @@ static bool is_entry_withheld(struct broker_part *part,
 }
 
 // With Key_Shared, later entries of the key wait until the consumer has answered the retry.
-static void set_redelivery_count(struct broker_part *part, struct broker_consumer *consumer,
-                                 uint64_t ordinal, uint32_t *count) {
+static void before_send(struct broker_part *part, struct broker_consumer *consumer,
+                        struct broker_delivery *delivery) {
+    const uint64_t ordinal = delivery->entry->ordinal;
     struct broker_subscription *subscription = consumer->subscription;
     struct retrying *self = retrying_of(subscription);
     const struct retry_item *item = self ? retry_table_find(&self->table, ordinal) : NULL;
     (void)part;
-    if (item) *count = item->failures;
+    if (item) delivery->redeliveries = item->failures;
     if (!self || !broker_subscription_is_shared(subscription)) return;
     retry_ack_timeout_arm(self);
-    if (!item) *count = 0;  // the core's own count is not stored
+    if (!item) delivery->redeliveries = 0;  // the core's own count is not stored
     if (!item) return;
     if (item->failures && retrying_keeps_order(self))
         broker_keys_await_answers(&subscription->keys, item->slot);
@@ -324,7 +325,7 @@ const struct broker_part_kind broker_part_retries = {
     .is_entry_withheld = is_entry_withheld,
     .before_consumer_remove = before_consumer_remove,
     .intercept_redelivery = intercept_redelivery,
-    .set_redelivery_count = set_redelivery_count,
+    .before_send = before_send,
     .get_blocked_reason = get_blocked_reason,
     .add_stats = add_stats,
 };

@@ -321,7 +321,7 @@ static void on_cursor_reset(struct broker_subscription *subscription) {
 // A new subscription would move the messages again that are not trimmed yet.
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct scheduled *self = scheduled_behind(subscription);
-    if (!self) return;
+    if (!self || !subscription->cursor) return;
     moving_end(self);
     self->is_abandoned = deletes;
     run_later(self);

@@ -120,6 +120,7 @@ static bool reject_producer(const struct broker_topic *topic,
 
 // Entries that are under way get no receipt, so the mover sends them again.
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
+    if (!subscription->cursor) return;
     queue_parking_close(subscription);
     if (deletes && has_mover(subscription)) broker_admission_close(subscription->topic);
 }

@@ -174,7 +174,7 @@ static void before_cursor_create(struct broker_topic *topic, struct rt_bytes sub
 
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     struct broker_side_logs *self = table_find(subscription->topic);
-    if (!self || !deletes || subscription->topic->is_deleting) return;
+    if (!self || !deletes || !subscription->cursor || subscription->topic->is_deleting) return;
     size_t count = deletions_add(self, is_of_subscription, rt_bytes_of(subscription->name));
     for (struct broker_side_log *log = count ? last_item(self) : NULL; count; count--) {
         log->cursor_deletion = broker_cursor_hold(subscription);

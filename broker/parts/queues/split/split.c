@@ -19,7 +19,6 @@ enum { WINDOW_BYTES = 16 << 20 };
 
 struct splitting {
     struct broker_trusted_keys trusted;
-    const uint8_t *checked;  // the batch that is being published, if its own key is right
     // The first publish behind one that cannot be trusted, until it is stored.
     const struct broker_publish *first_good;
     bool are_good;           // all publishes that are being stored can be trusted
@@ -81,33 +80,20 @@ static void trust_change(struct splitting *self) {
     }
 }
 
-// Some clients name no key in the metadata of a batch. Dispatch has to look into those again.
-static bool has_several_keys(struct splitting *self, struct rt_slice batch) {
+// `*is_trusted`: the batch has one key, and its metadata name it. Some clients name no key there,
+// and dispatch has to look into their batches again.
+static bool has_several_keys(struct rt_bytes batch, bool *is_trusted) {
     struct broker_entry_messages scratch = {0};
     struct broker_entry_facts facts;
-    if (broker_entry_facts(rt_slice_bytes(batch), &facts)) return false;
+    if (broker_entry_facts(batch, &facts)) return false;
     uint32_t hash = broker_entry_hash(&facts);
     enum broker_batch_keys found = broker_batch_keys(&facts, &scratch);
-    if (found == BROKER_KEYS_ONE && hash == broker_entry_hash(&facts)) self->checked = batch.data;
+    *is_trusted = found == BROKER_KEYS_ONE && hash == broker_entry_hash(&facts);
     broker_entry_messages_fini(&scratch);
     return found == BROKER_KEYS_SEVERAL;
 }
 
-static enum broker_publish_decision check_publish(struct broker_part *part,
-                                                  struct broker_publish *publish,
-                                                  struct rt_bytes entry) {
-    struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
-    if (publish->facts->is_batch && (publish->sequenced || self->checked != entry.data)) {
-        self->first_good = NULL;
-        self->are_good = false;
-    } else if (!self->are_good && !self->first_good) {
-        self->first_good = publish;
-    }
-    self->checked = NULL;  // a later entry may get the same address
-    return BROKER_PUBLISH_CONTINUE;
-}
-
-// Entries are stored in the order of split_publish. The range begins anew behind any other entry,
+// Entries are stored in the order of check_publish. The range begins anew behind any other entry,
 // also one that no producer has published.
 static void on_append_done(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
@@ -166,27 +152,58 @@ static struct broker_pieces *batch_new(struct splitting *self,
     return &batch->pieces;
 }
 
-static enum broker_publish_decision split_batch(struct broker_part *part, struct rt_slice batch,
-                                                struct broker_pieces **pieces) {
-    struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
+// Sets `*pieces` if it returns BROKER_PUBLISH_SPLIT. `is_trusted`: see has_several_keys.
+static enum broker_publish_decision batch_split(struct splitting *self, struct rt_bytes batch,
+                                                struct broker_pieces **pieces, bool *is_trusted) {
+    const struct broker_topic *topic = self->trusted.part.topic;
     struct broker_split_batch split;
-    self->checked = NULL;
-    bool is_needed = self->is_on || (splits_by_key(self) && has_several_keys(self, batch));
+    bool is_needed = self->is_on || (splits_by_key(self) && has_several_keys(batch, is_trusted));
     if (!is_needed) return BROKER_PUBLISH_CONTINUE;
     self->has_waiting |= self->bytes >= WINDOW_BYTES;
     if (self->has_waiting) return BROKER_PUBLISH_WAIT;
-    if (broker_split_batch_make(&split, rt_slice_bytes(batch),
-                                part->topic->topics->spaces.settings.message_size_max)) {
+    if (broker_split_batch_make(&split, batch, topic->topics->spaces.settings.message_size_max)) {
         *pieces = batch_new(self, &split);
         broker_split_batch_fini(&split);
-    } else if (!self->opaque++) {
+        return BROKER_PUBLISH_SPLIT;
+    }
+    if (!self->opaque++)
         rt_log_warn("broker",
                     "a batch is of an idempotent Kafka producer, encrypted, damaged or too large "
                     "to be split, and counts as one "
                     "message; later ones are only counted topic=%s",
-                    part->topic->full);
+                    topic->full);
+    return BROKER_PUBLISH_CONTINUE;
+}
+
+static enum broker_publish_decision check_publish(struct broker_part *part,
+                                                  struct broker_publish *publish,
+                                                  struct rt_bytes entry) {
+    struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
+    const struct broker_entry_facts *facts = publish->facts;
+    bool is_trusted = !facts->is_batch;
+    // Idempotent producers rely on a batch being stored whole or not at all.
+    if (facts->is_batch && !facts->is_marker && !publish->sequenced && !publish->pieces) {
+        enum broker_publish_decision decision =
+            batch_split(self, entry, &publish->split, &is_trusted);
+        if (decision != BROKER_PUBLISH_CONTINUE) return decision;
+    }
+    if (!is_trusted) {
+        self->first_good = NULL;
+        self->are_good = false;
+    } else if (!self->are_good && !self->first_good) {
+        self->first_good = publish;
     }
     return BROKER_PUBLISH_CONTINUE;
+}
+
+static struct broker_pieces *on_nonpersistent_entry(struct broker_part *part,
+                                                    const struct broker_entry_facts *facts,
+                                                    struct rt_slice entry) {
+    struct splitting *self = rt_container_of(part, struct splitting, trusted.part);
+    struct broker_pieces *pieces = NULL;
+    bool is_trusted = false;
+    if (facts->is_batch) (void)batch_split(self, rt_slice_bytes(entry), &pieces, &is_trusted);
+    return pieces;
 }
 
 static void resume_run(struct rt_flush *flush) {
@@ -203,6 +220,7 @@ static struct splitting *splitting_get(struct broker_topic *topic) {
     self = RT_NEW(struct splitting);
     broker_part_add(topic, &self->trusted.part, &broker_part_split);
     self->trusted.are_all = trusts_all(topic);
+    topic->trusted_keys = &self->trusted;
     rt_list_init(&self->batches);
     rt_flush_init(&self->resume, resume_run, "broker.split");
     return self;
@@ -233,10 +251,9 @@ static void on_consumer_added(struct broker_consumer *consumer) {
         splitting_get(subscription->topic)->is_outdated = true;
 }
 
-static void before_subscription_free(struct broker_part *part,
-                                     struct broker_subscription *subscription) {
-    (void)subscription;
-    rt_container_of(part, struct splitting, trusted.part)->is_outdated = true;
+static void before_subscription_close(struct broker_subscription *subscription, bool) {
+    struct splitting *self = splitting_of(subscription->topic);
+    if (self) self->is_outdated = true;
 }
 
 static void destroy(struct broker_part *part) {
@@ -244,6 +261,7 @@ static void destroy(struct broker_part *part) {
     rt_list_each (node, &self->batches)
         rt_container_of(node, struct pending_batch, link)->splitting = NULL;
     rt_flush_forget(part->topic->loop, &self->resume);
+    part->topic->trusted_keys = NULL;
     rt_free(self);
 }
 
@@ -260,9 +278,9 @@ const struct broker_part_kind broker_part_split = {
     .on_subscription_open = on_subscription_open,
     .on_consumer_added = on_consumer_added,
     .destroy = destroy,
-    .before_subscription_free = before_subscription_free,
-    .split_batch = split_batch,
+    .before_subscription_close = before_subscription_close,
     .check_publish = check_publish,
     .on_append_done = on_append_done,
+    .on_nonpersistent_entry = on_nonpersistent_entry,
     .add_stats = add_stats,
 };

@@ -32,10 +32,8 @@ static struct positions *ready_of(const struct broker_subscription *subscription
 
 // SUBSCRIPTIONS
 
-static void before_subscription_free(struct broker_part *part,
-                                     struct broker_subscription *subscription) {
+static void before_subscription_close(struct broker_subscription *subscription, bool) {
     struct traveller *self = traveller_find(subscription);
-    (void)part;
     if (!self) return;
     broker_note_remove(&subscription->notes, &self->note);
     broker_acks_fini(&self->told);
@@ -240,13 +238,12 @@ static struct rt_bytes partner_of(const struct broker_publish *publish) {
 }
 
 // Whether an entry of a transaction is void is known only later, so it is read then.
-static void add_entry_metadata(struct broker_part *part, struct broker_publish *publish,
-                               struct rt_writer *fields) {
+static void before_append(struct broker_part *part, struct broker_publish *publish,
+                          struct broker_append *) {
     struct positions *self = rt_container_of(part, struct positions, part);
     const struct broker_entry_facts *facts = publish->facts;
     bool is_report = facts->is_marker && facts->marker == REPLICATION_REPORT;
     const struct rt_bytes partner = is_report ? partner_of(publish) : RT_BYTES(NULL, 0);
-    (void)fields;
     if (facts->is_marker) positions_tick_later(self);
     if (!partner.size && (!self->has_travellers || (facts->has_txn && !facts->is_marker))) return;
     struct append append = {publish, origins_of_entry(&self->origins, facts),
@@ -442,7 +439,7 @@ const struct broker_part_kind broker_part_positions = {
     .destroy = destroy,
     .limit_trim = limit_trim,
     .on_periodic_check = on_periodic_check,
-    .add_entry_metadata = add_entry_metadata,
+    .before_append = before_append,
     .on_append_done = on_append_done,
-    .before_subscription_free = before_subscription_free,
+    .before_subscription_close = before_subscription_close,
 };
