@@ -1,4 +1,5 @@
-// Accounts: what one party, such as a tenant, takes of a machine's memory and of its loops' time.
+// Accounts share a machine's memory and the time of its loops fairly. An account belongs to one
+// party, such as a tenant.
 //
 // Memory. An account has a share (slab.h) of each of the machine's two budgets:
 //
@@ -7,8 +8,8 @@
 //   state      stays until a client gives it up: topics, sessions, filters, queues in memory.
 //              Without room a party is refused.
 //
-// Time. An account works for a short slice of each turn of a loop. The rest of its work waits for
-// later turns, first in, first out, so a party gains nothing by many connections.
+// Time. An account gets a short time slice in each turn of a loop. The rest of its work waits for
+// later turns, first in, first out, so a party gains nothing by opening many connections.
 //
 // All functions may be called on any loop of the machine. An account of NULL is the process itself:
 // it has the machine's budgets, and its time is not limited.
@@ -19,8 +20,9 @@
 
 struct rt_account;
 
-// Finds or creates the account, and adds a reference. It takes a lock, so it is not for each
-// message. An account lasts while it has references or charged bytes: a release needs no reference.
+// Finds or creates the account, and adds a reference. It takes a lock, so do not call it for each
+// message. An account exists while it has references or charged bytes, so releasing bytes needs no
+// reference.
 struct rt_account *rt_account_get(struct rt_machine *machine, struct rt_bytes name);
 struct rt_account *rt_account_hold(struct rt_account *account);
 void rt_account_drop(struct rt_account *account);
@@ -38,18 +40,21 @@ struct rt_charge {
 };
 // Sets the charge to `bytes` of `budget`, which may be another one than before. Never refuses.
 void rt_charge_set(struct rt_charge *charge, struct rt_budget *budget, size_t bytes);
-// The same, but returns false and changes nothing if the budget has no room for an increase.
+// As rt_charge_set, but returns false and changes nothing if the budget has no room for an
+// increase.
 bool rt_charge_try_set(struct rt_charge *charge, struct rt_budget *budget, size_t bytes);
 void rt_charge_end(struct rt_charge *charge);
 
 // TIME. A stream with an account (rt_conn_set_account) makes these calls around its on_frame.
 
-// Begins to count time. Returns false, and counts nothing, if the account has to wait for its turn.
-// Calls may nest. Begin and end read the clock once each.
+// Starts to charge the loop's time to the account. Returns false, and charges nothing, if the
+// account has to wait for its next time slice. Calls may nest. Begin and end read the clock once
+// each.
 bool rt_account_work_begin(struct rt_account *account, struct rt_loop *loop);
 void rt_account_work_end(struct rt_account *account, struct rt_loop *loop);
-// Whether the work that has begun should stop and go on after rt_account_await_turn. Reads the
-// clock. In the simulator, whose clock stands still during a turn, it is true at random.
+// Whether the account's time slice is used up, so that the caller should stop and continue through
+// rt_account_await_turn. Reads the clock. In the simulator, whose clock stands still during a turn,
+// it is true at random.
 bool rt_account_should_yield(struct rt_account *account, struct rt_loop *loop);
 
 enum rt_resource { RT_RESOURCE_LOOPS, RT_RESOURCE_STORAGE, RT_RESOURCE_COUNT };
@@ -67,7 +72,8 @@ struct rt_account_wait {  // private; zeroed at first
     struct rt_account_loop *place;
     void (*run)(struct rt_account_wait *wait);
 };
-// A second call replaces the first one, and keeps its place if it waits for the same.
+// Waits for the account's next time slice. A second call with the same `wait` replaces the first,
+// and keeps its place in the queue if it waits for the same thing.
 void rt_account_await_turn(struct rt_account *account, struct rt_loop *loop,
                            struct rt_account_wait *wait, void (*run)(struct rt_account_wait *));
 // Waits until the account's memory in flight is not tight (rt_budget_is_tight).
@@ -81,7 +87,7 @@ static inline bool rt_account_is_waiting(const struct rt_account_wait *wait) {
 // STATISTICS. The counters begin anew when an account has ended.
 
 enum rt_wait_reason { RT_WAITS_MEMORY, RT_WAITS_TURN, RT_WAITS_STORAGE, RT_WAIT_REASON_COUNT };
-// For a caller that keeps a queue of its own.
+// Adds `more` to the count of waiting work, for a caller that keeps its own queue.
 void rt_account_count_waiting(struct rt_account *account, const struct rt_loop *loop,
                               enum rt_wait_reason reason, int more);
 

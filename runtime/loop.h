@@ -1,8 +1,9 @@
-// Loops: event loops. At any time at most one thread runs a loop and the objects that belong to it.
+// Event loops, with their tasks, timers and flushes. At any time at most one thread runs a loop and
+// the objects that belong to it.
 //
-// Every object belongs to exactly one loop and only that loop touches it, so tier code has no
-// locks. To reach an object of another loop, post a task to that loop. A loop runs in turns; one
-// turn does, in this order:
+// Every object belongs to exactly one loop and only that loop touches it, so server code has no
+// locks. To reach an object of another loop, post a task to that loop. One iteration of a loop is
+// called a TURN. It runs, in this order:
 //
 //   1. tasks: posted by other loops, threads and finished operations, or deferred by the previous
 //      turn, first in, first out;
@@ -46,8 +47,9 @@ static inline void rt_task_init(struct rt_task *task, void (*run)(struct rt_task
     *task = (struct rt_task){.run = run, .name = name};
 }
 
-// Posts to a loop, from any thread. A post made in a turn of another loop of the same machine is
-// handed over at the end of that turn. Posts from one loop to another arrive in order.
+// Queues `task` on the loop `to`; callable from any thread. A post made in a turn of another loop
+// of the same machine is handed over at the end of that turn. Posts from one loop to another arrive
+// in order.
 void rt_post(struct rt_loop *to, struct rt_task *task);
 
 // Runs `task` in the next turn of this loop. Called on the loop; cheaper than rt_post.
@@ -70,11 +72,12 @@ void rt_timer_init(struct rt_timer *timer, struct rt_loop *loop,
 // the nanosecond after rt_loop_now, so the timer fires in the next turn, never in this one.
 void rt_timer_at(struct rt_timer *timer, uint64_t deadline_ns);
 void rt_timer_after(struct rt_timer *timer, uint64_t delay_ns);
-// Harmless when idle; the timer will not fire afterwards.
+// Disarms the timer, so that it does not fire. Does nothing if it is not armed.
 void rt_timer_cancel(struct rt_timer *timer);
 bool rt_timer_is_armed(const struct rt_timer *timer);
 
-// A flush: `run` is called once at the end of the turn in which it was requested.
+// A flush is a callback at the end of the turn. `run` is called once however often it was
+// requested, so it can handle all work of the turn as one batch.
 struct rt_flush {
     struct rt_list link;
     void (*run)(struct rt_flush *flush);
@@ -86,11 +89,11 @@ void rt_flush_init(struct rt_flush *flush, void (*run)(struct rt_flush *), const
 // Requests the flush; idempotent within a turn. A flush requested by another flush runs in the next
 // turn, which follows immediately.
 void rt_flush_later(struct rt_loop *loop, struct rt_flush *flush);
-void rt_flush_forget(struct rt_loop *loop,
-                     struct rt_flush *flush);  // call before freeing the struct that embeds it
+// Cancels a requested flush. Call it before freeing the struct that embeds the flush.
+void rt_flush_forget(struct rt_loop *loop, struct rt_flush *flush);
 
-// Monotonic time in nanoseconds: rt_loop_now is read once per turn, rt_loop_clock reads the clock
-// at each call.
+// Monotonic time in nanoseconds. rt_loop_now returns a value that is cached for the turn;
+// rt_loop_clock reads the clock at each call.
 uint64_t rt_loop_now(const struct rt_loop *loop);
 uint64_t rt_loop_clock(const struct rt_loop *loop);
 
@@ -104,7 +107,7 @@ bool rt_loop_is_current(const struct rt_loop *loop);  // for assertions
 // purpose.
 void rt_loop_may_block(struct rt_loop *loop);
 
-// The loop whose turn this thread is in, or NULL.
+// Returns the loop that this thread is running now, or NULL.
 struct rt_loop *rt_loop_current(void);
 
 // Statistics of a loop. Callable from any thread; each field is exact, but they are not read
@@ -112,7 +115,7 @@ struct rt_loop *rt_loop_current(void);
 struct rt_loop_stats {
     uint64_t turns, tasks, timers_fired, flushes, posts_out, wakeups, adopted_turns;
     uint64_t busy_ns;         // time inside turns
-    uint64_t slow_callbacks;  // over RT_SLOW_CALLBACK_NS, each logged with its name
+    uint64_t slow_callbacks;  // callbacks that took longer than RT_SLOW_CALLBACK_NS
     uint64_t longest_ns;      // length of the longest callback since the start
     const char *longest_name;
     uint64_t timers_armed;

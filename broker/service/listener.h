@@ -1,9 +1,11 @@
-// A listener is a protocol by which clients reach the broker. Its folder below broker/listeners
-// defines one struct broker_listener_kind, and broker/node/listener_table.c names that row.
+// A listener implements one protocol by which clients reach the broker. Its folder below
+// broker/listeners defines one struct broker_listener_kind, which is a row of the table in
+// broker/node/listener_table.c.
 //
-// The broker calls the functions of a row in the order in which they stand in it, each step for all
-// listeners before the next. After a failed start it goes on with `close`, for every listener whose
-// `open` succeeded; `close_loop` is then also called for loops that `open_loop` never saw.
+// The broker calls the functions of a row in the order of their declaration, each step for all
+// listeners before the next step. After a failed start it continues with `close`, for every
+// listener whose `open` succeeded; `close_loop` is then also called for loops that `open_loop`
+// never saw.
 //
 // Loop: the broker's first, unless a function says otherwise.
 #ifndef GEMINGA_BROKER_SERVICE_LISTENER_H
@@ -16,8 +18,8 @@ struct broker_connection_gate;
 struct broker_listener_meters;
 struct rt_tls;
 
-// What the broker gives to a listener. It is valid until `destroy` and does not change, so every
-// loop may read it. A listener embeds nothing: it keeps this pointer and sets `state`.
+// What the broker passes to a listener. It is valid until `destroy` and does not change, so every
+// loop may read it. A listener keeps this pointer and stores its own data in `state`.
 struct broker_listener {
     const struct broker_listener_kind *kind;
     // The service of the first loop; `all` has the others. A machine may have more loops than
@@ -35,7 +37,7 @@ struct broker_listener {
     struct broker_listener_meters *meters;
 };
 
-// A number of a listener in /metrics, with the label listener="NAME".
+// A metric of a listener in /metrics, with the label listener="NAME".
 struct broker_statistic {
     const char *name;  // "geminga_listener_messages_in_total"; rows may share a name and its help
     const char *help;
@@ -50,17 +52,19 @@ struct broker_listener_kind {
     // has `settings_size` bytes. They cannot be reloadable.
     const struct rt_option *keys;
     size_t key_count, settings_size;
-    // Keys whose misspelling prevents the start, since they protect; ends with NULL; may be NULL.
+    // Security keys: if broker.conf has a misspelling of one, the broker does not start.
+    // NULL-terminated; may be NULL.
     const char *const *protecting_keys;
     // Every listener also has geminga_listener_connections, _connections_total and
     // _connections_refused_total, which broker_connection_admit counts.
     const struct broker_statistic *statistics;
     size_t statistic_count;
-    // Other brokers use this protocol, so it admits connections while the broker has stepped aside.
+    // Other brokers use this protocol, so the listener accepts connections even while the broker
+    // turns clients away (reach/reach.h).
     bool connects_brokers;
 
-    // NULL: always. A row with keys is also off if its settings are all zero, as they are in a
-    // configuration that was loaded without the keys of listeners.
+    // Whether the listener is switched on; NULL: always. A listener with keys is also off if its
+    // settings are all zero, as in a configuration that was loaded without the keys of listeners.
     bool (*is_enabled)(const void *settings);
     // Whether the enabled listener switches transactionCoordinatorEnabled on. May be NULL.
     bool (*needs_transactions)(const void *settings);
@@ -73,13 +77,13 @@ struct broker_listener_kind {
     // Called on the loop of each service. May be NULL.
     rt_err (*open_loop)(struct broker_listener *listener, struct broker_service *service,
                         struct rt_why *why);
-    // Opens the ports, which may block, and fills in the advertised address but for its `listener`.
-    // The texts stay valid until `destroy`.
+    // Opens the ports, which may block, and fills in the advertised address except for its member
+    // `listener`. The texts stay valid until `destroy`.
     rt_err (*listen)(struct broker_listener *listener, struct broker_address *address,
                      struct rt_why *why);
 
-    // The broker stops, and its topics still work: takes no new work, and defers `drained` when the
-    // work in flight has been answered, or after a few seconds. May be NULL.
+    // The broker is stopping, and its topics still work. The listener takes no new work, and defers
+    // `drained` when it has answered the work in flight, or after a few seconds. May be NULL.
     void (*drain)(struct broker_listener *listener, struct rt_task *drained);
     // The topics are closed. Closes the ports and connections, then defers `closed`.
     void (*close)(struct broker_listener *listener, struct rt_task *closed);
@@ -89,8 +93,8 @@ struct broker_listener_kind {
     void (*destroy)(struct broker_listener *listener);
 };
 
-// Adds to the row's statistic with this index. Any loop. It is one atomic addition on memory that
-// all loops share, so a fast path adds once for a batch.
+// Adds `more` to the metric with this index in `statistics`; callable on any loop. It is one atomic
+// addition on memory that all loops share, so a fast path adds once for a batch.
 void broker_listener_count(const struct broker_listener *listener, size_t statistic, int64_t more);
 
 // LIMITS OF CONNECTIONS. brokerMaxConnections and brokerMaxConnectionsPerIp count the connections

@@ -15,8 +15,9 @@
 //
 // When the last consumer has left, the next one starts at the mark-delete position.
 //
-// A subscription reads no more entries than its consumers have permits for. Permits count messages,
-// but an entry is sent as a whole, so permits may become negative.
+// Permits are Pulsar's flow control: the number of messages that a consumer is ready to receive. A
+// subscription reads no more entries than its consumers have permits for. An entry is sent as a
+// whole, so permits may become negative.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_SUBSCRIPTION_H
@@ -43,18 +44,19 @@ struct broker_delivery {
     uint32_t redeliveries;
     // Messages of a batch that are not acknowledged; NULL: all.
     const struct broker_batch_acks *batch;
-    // Set by `before_send` (part.h): messages of the batch that are left for other consumers.
+    // Set by `before_send` (part.h): messages of the batch that are left for other consumers; NULL:
+    // none.
     const struct broker_batch_acks *rest;
 };
 
 // Callbacks to the connection. They run during a dispatch and must not change the subscription.
 struct broker_consumer_events {
     void (*deliver)(struct broker_consumer *consumer, const struct broker_delivery *delivery);
-    // The connection's output is full: send nothing.
+    // Returns true if the connection's output is full. Then dispatch sends it nothing.
     bool (*is_full)(const struct broker_consumer *consumer);
-    // Failover: whether it is the active consumer
+    // Failover: the consumer has become, or is no longer, the active one.
     void (*activated)(struct broker_consumer *consumer, bool is_active);
-    // The broker removed it; the client may subscribe again.
+    // The broker has removed the consumer; the client may subscribe again.
     void (*closed)(struct broker_consumer *consumer);
     // Called once, when the topic is terminated and the subscription has acknowledged all entries.
     // May be NULL.
@@ -67,19 +69,20 @@ struct broker_consumer {
     struct rt_bytes name;  // owned by the connection
     struct broker_party party;
     int32_t priority;
-    uint32_t distance;        // private: Failover, see active_choose
-    uint32_t range_count;     // of the ranges below
-    uint32_t entry_size_max;  // its client closes the connection at a larger entry; 0: any
-    // It decodes messages with the topic's schemas (AUTO_CONSUME).
+    uint32_t distance;        // private: Failover, its distance on the hash ring
+    uint32_t range_count;     // length of `ranges`
+    uint32_t entry_size_max;  // largest entry that its client accepts; 0: no limit
+    // The client decodes messages with the topic's schemas (AUTO_CONSUME).
     bool takes_any_schema;
     bool reads_compacted;      // readCompacted
-    bool reads_any_form;       // it gets entries as they are stored, unless a filter cuts them
+    bool reads_any_form;       // gets entries as stored, without conversion (broker/forms)
     bool reads_uncommitted;    // see broker_subscription_reads_uncommitted
     bool knows_end;            // private: `ended` was called
     bool is_sticky, is_loose;  // Key_Shared: see keys.h
     bool is_lost;              // set while it leaves or returns entries because its client has died
     bool is_reserved;          // private: see broker_consumer_reserve
-    // Borrowed while it is subscribed. Unless it is of Key_Shared: ascending, without overlaps.
+    // The ranges of key hashes that the consumer wants; borrowed while it is subscribed. Except
+    // with Key_Shared, they ascend and do not overlap.
     const struct broker_slot_range *ranges;
     struct broker_read_window *window;         // of its connection; NULL: reads are not limited
     struct broker_allowance *allowance;        // of its role; NULL: none
@@ -87,12 +90,12 @@ struct broker_consumer {
     struct rt_list link;
     struct broker_member member;
     uint64_t turn;            // ready_consumers.h: when it joined or was served last
-    uint32_t ready_place;     // its index in their heap, from 1 on; 0: not there
-    uint32_t oversized_size;  // of the entry above entry_size_max at which it has stopped; 0: none
+    uint32_t ready_place;     // 1-based index in the heap of ready consumers; 0: not there
+    uint32_t oversized_size;  // size of the too large entry that blocks it; 0: none
     uint64_t oversized;       // the ordinal of that entry
     int64_t permits;
     uint64_t unacked;             // Shared, Key_Shared: messages
-    uint64_t entrusted;           // its share of the subscription's number
+    uint64_t entrusted;           // entries that have ever become pending at it
     struct broker_note *notes;    // of features (part.h)
     struct broker_pending *held;  // its pending entries, the latest first
     struct broker_traffic *out;
@@ -137,8 +140,8 @@ struct broker_subscription {
     struct managed_cursor *cursor;  // NULL: not durable, its acknowledgements are in `own`
     struct broker_acks *own;
     struct broker_note *notes;  // of features (part.h)
-    // In the order of joining, but Shared moves a served one to the end, and Failover sorts by
-    // name.
+    // The consumers, in the order of joining. Shared moves a consumer to the end when it gets an
+    // entry, and Failover sorts them by name.
     struct rt_list consumers;
     struct broker_ready_consumers ready_consumers;
     struct broker_window_place window_place;
@@ -146,33 +149,33 @@ struct broker_subscription {
     struct broker_consumer *active;
 
     uint64_t next;  // the first ordinal that was not dispatched yet
-    // Entries up to the first ordinal may have been sent before this object was made, as by an
-    // earlier owner of the topic. Those up to the second may have been sent before `next` went
-    // back.
+    // Entries up to `inherited_last` may have been sent before the subscription was opened here,
+    // for example by an earlier owner of the topic. Entries up to `rewound_last` may have been sent
+    // before `next` was moved back.
     uint64_t inherited_last, rewound_last;
     struct broker_place *place;  // readCompacted; NULL: it reads only the log
-    // Entries before `next` that are to be delivered: returned by a consumer, or delayed and now
-    // due.
+    // The redelivery set: entries before `next` that are still to be delivered, because a consumer
+    // has returned them or their delay is over.
     struct broker_ordinal_set again;
-    struct broker_keys keys;  // Key_Shared: also entries that were returned
+    struct broker_keys keys;  // Key_Shared: owners of keys, waiting and returned entries
     struct broker_pending *pending;
     struct broker_redelivery *redeliveries;
-    uint64_t unacked;  // Shared, Key_Shared: messages at consumers
-    // Counts the acknowledgements of some messages of a batch that did not complete it.
+    uint64_t unacked;  // Shared, Key_Shared: messages that are sent and unacknowledged
+    // Counts the acknowledgements that covered only a part of a batch.
     uint64_t partial_acks;
     uint64_t entrusted;  // counts the entries that have become pending
     // Rises when a transaction acknowledges messages, and when such a transaction ends.
     uint64_t txn_changes;
     struct broker_traffic *out;
     struct broker_times times;
-    uint64_t marked;           // the mark-delete position at the time times.marked
+    uint64_t marked;           // the mark-delete position as of times.marked
     uint64_t unused_since_ns;  // 0: it has consumers
 
     struct broker_reading *reading;  // NULL: no read is under way, and no read entries are left
     unsigned read_at;                // index of the next of its entries to be dispatched
     enum broker_reads reads;
-    // The read has completed and its entries are valid; it is under way; its entries are to be
-    // dropped when it completes.
+    // `has_entries`: the read has completed, and its entries are valid. `is_reading`: the read is
+    // under way. `is_stale`: its entries are to be dropped when it completes.
     bool has_entries, is_reading, is_stale;
     bool is_fenced;  // being reset or deleted: no consumer may join
     // The next entries are lost for good, and autoSkipNonRecoverableData does not permit to skip
@@ -191,39 +194,41 @@ struct broker_subscription {
     struct broker_rate_limit *rate;  // from its own policy; NULL: that of the topic's settings
     // Wakes the dispatch when a rate limit permits it.
     struct rt_timer throttle;
-    struct rt_account_wait memory_wait;  // before a read from storage
+    struct rt_account_wait memory_wait;  // waits for tenant memory before a read from storage
     bool has_memory_turn;
-    struct rt_account_wait turn_wait;  // of the dispatch, for the turn of its tenant
-    // Until the new active consumer gets entries.
+    struct rt_account_wait turn_wait;  // dispatch waits for its tenant's time slice
+    // Failover: the delay until a new active consumer gets entries.
     struct rt_timer takeover;
-    // Called when the read under way has ended.
+    // Set if the subscription closes during a read; frees it when the read has ended.
     void (*idle)(struct broker_subscription *subscription);
 };
 
-// broker_dispatch_init has to follow. `cursor` NULL: creates a non-durable subscription, and
-// entries up to the ordinal `done` count as acknowledged.
+// Creates a subscription; the caller then calls broker_dispatch_init. With `cursor` NULL it is
+// non-durable, and entries up to the ordinal `done` count as acknowledged.
 struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
                                                     struct rt_bytes name,
                                                     struct managed_cursor *cursor, uint64_t done);
-// Returns the limit for this subscription, besides that of the whole topic.
+// Returns the dispatch rate limit of the subscription. The topic's limit applies in addition.
 const struct broker_rate_limit *broker_subscription_rate(
     const struct broker_subscription *subscription);
 // Counts a delivered entry against the rate limits of the subscription, the topic and the broker.
 void broker_subscription_charge(struct broker_subscription *subscription,
                                 const struct broker_stored *sent);
-// Takes the subscription's own policy from those of the topic.
+// Applies the subscription-level policies, which are stored among the topic's policies.
 void broker_subscription_configure(struct broker_subscription *subscription);
 void broker_subscriptions_configure(struct broker_topic *topic);  // all of the topic, at once
-// No read may be under way.
+// Releases the entries that were read and not dispatched. No read may be under way.
 void broker_subscription_read_drop(struct broker_subscription *subscription);
-// There must be no consumers and no read under way. The cursor is not closed.
+// Frees the subscription, but does not close its cursor. It must have no consumers, and no read
+// under way.
 void broker_subscription_free(struct broker_subscription *subscription);
 
-// Whether each entry is pending at its consumer until it is acknowledged.
+// Whether the type is Shared or Key_Shared, which track each unacknowledged entry per consumer.
 static inline bool broker_subscription_is_shared(const struct broker_subscription *subscription) {
     return subscription->type == BROKER_SUB_SHARED || subscription->type == BROKER_SUB_KEY_SHARED;
 }
-// Whether it gets entries of open and aborted transactions: its only consumer asks for them.
+// Whether the subscription also gets entries of open and aborted transactions, because its only
+// consumer asks for them.
 static inline bool broker_subscription_reads_uncommitted(
     const struct broker_subscription *subscription) {
     return subscription->consumer_count == 1 &&
@@ -240,7 +245,7 @@ static inline const struct broker_acks *broker_subscription_acks(
 uint64_t broker_subscription_backlog(const struct broker_subscription *subscription);
 // Returns the first ordinal that was not dispatched yet.
 uint64_t broker_subscription_first_new(const struct broker_subscription *subscription);
-// Returns an ordinal behind which no consumer has ever got an entry.
+// Returns an upper bound of the ordinals that were ever sent to a consumer.
 static inline uint64_t broker_subscription_sent_bound(
     const struct broker_subscription *subscription) {
     return subscription->next > subscription->rewound_last ? subscription->next - 1
@@ -249,10 +254,10 @@ static inline uint64_t broker_subscription_sent_bound(
 
 // CONSUMERS
 
-// Errors: RT_EAGAIN: the subscription is being reset or deleted; RT_EBUSY: another consumer has an
-// exclusive subscription, or the existing consumers use another subscription type or Key_Shared
-// mode; RT_EINVAL: sticky ranges are missing or wrong; RT_EEXIST: another consumer has some of
-// these ranges.
+// Adds a consumer. Errors: RT_EAGAIN: the subscription is being reset or deleted; RT_EBUSY: another
+// consumer has an exclusive subscription, or the existing consumers use another subscription type
+// or Key_Shared mode; RT_EINVAL: sticky ranges are missing or wrong; RT_EEXIST: another consumer
+// has some of these ranges.
 rt_err broker_subscription_join(struct broker_subscription *subscription,
                                 struct broker_consumer *consumer,
                                 enum broker_subscription_type type);
@@ -263,7 +268,7 @@ void broker_subscription_disconnect(struct broker_subscription *subscription);
 void broker_consumer_flow(struct broker_consumer *consumer, uint32_t permits);
 void broker_consumer_ack(struct broker_consumer *consumer, const struct broker_entry_id *id);
 void broker_consumer_ack_upto(struct broker_consumer *consumer, const struct broker_entry_id *id);
-// Returns these entries for redelivery. count 0: all entries that the consumer has not
+// Schedules these entries for redelivery. `count` 0: all entries that the consumer has not
 // acknowledged.
 void broker_consumer_redeliver(struct broker_consumer *consumer, const struct broker_entry_id *ids,
                                size_t count);
@@ -277,22 +282,23 @@ void broker_consumer_restart(struct broker_consumer *consumer);
 // For features, on Shared and Key_Shared. A reserved consumer gets no entries until it is released.
 void broker_consumer_reserve(struct broker_consumer *consumer);
 void broker_consumer_release(struct broker_consumer *consumer);
-// The consumer comes first within its priority level, and entries that were read ahead are read
-// again, after the returned ones. Not to be called while an entry is being dispatched.
+// Makes the consumer the next one to be served within its priority level. Entries that were read
+// ahead are read again, after the redeliveries. Not to be called while an entry is being
+// dispatched.
 void broker_consumer_prefer(struct broker_consumer *consumer);
-// Returns NULL if no consumer has the entry.
+// Returns the record of a sent, unacknowledged entry, or NULL if no consumer has the entry.
 static inline struct broker_pending *broker_pending_of(
     const struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_pending *pending = NULL;
     HASH_FIND(hh, subscription->pending, &ordinal, sizeof(ordinal), pending);
     return pending;
 }
-// Takes an entry back that its consumer has not answered in time.
+// Schedules an entry for redelivery that its consumer has not acknowledged in time.
 void broker_pending_time_out(struct broker_pending *pending);
 
-// Acknowledge an entry, or some messages of a batch, on behalf of no consumer. `words` has a set
-// bit for each message that is not acknowledged; count 0: the whole entry. The first one returns
-// true if the whole entry is acknowledged now.
+// Acknowledge an entry, or some messages of a batch, without a consumer. `words` has a set bit for
+// each message that is not acknowledged; `count` 0: the whole entry. broker_subscription_ack
+// returns true if the whole entry is acknowledged now.
 bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t ordinal,
                              const uint64_t *words, size_t count);
 void broker_subscription_ack_upto(struct broker_subscription *subscription, uint64_t ordinal,
@@ -302,12 +308,13 @@ void broker_subscription_return(struct broker_subscription *subscription, uint64
 // Acknowledges all entries up to an ordinal, including those pending at consumers. Returns the
 // number of entries that were not acknowledged before.
 uint64_t broker_subscription_pass(struct broker_subscription *subscription, uint64_t ordinal);
-// The same for an operator's skip, which also counts for a compacted ledger: it has or will have
-// entries that the log has lost by then.
+// As broker_subscription_pass, for an operator's skip. It also skips these entries in the compacted
+// ledger, which may keep them after the log was trimmed.
 uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint64_t ordinal);
 // The entry was acknowledged: no consumer holds it any more, and its redeliveries are forgotten.
 void broker_subscription_forget(struct broker_subscription *subscription, uint64_t ordinal);
-// A feature holds the entry now (`is_entry_withheld` in part.h), and no consumer.
+// Takes a pending entry away from its consumer, because a feature withholds it from now on
+// (`is_entry_withheld` in part.h).
 void broker_subscription_release(struct broker_subscription *subscription, uint64_t ordinal);
 // Acknowledges entries that were trimmed.
 void broker_subscription_trimmed(struct broker_subscription *subscription);
@@ -315,8 +322,8 @@ void broker_subscription_trimmed(struct broker_subscription *subscription);
 void broker_subscription_due(struct broker_subscription *subscription, uint64_t ordinal);
 // Runs the dispatch at the end of this turn.
 void broker_subscription_wake(struct broker_subscription *subscription);
-// With readCompacted: it begins at this position if no entry of the log is acknowledged. To be
-// called before it is dispatched or reset.
+// With readCompacted: sets the position at which the subscription begins if it has acknowledged no
+// entry of the log. Call it before the first dispatch or reset.
 void broker_subscription_begin_at(struct broker_subscription *subscription,
                                   struct proto_ml_position start);
 // Acknowledges all entries up to the ordinal `done`, and no others. There must be no consumers.

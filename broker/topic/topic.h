@@ -1,5 +1,5 @@
-// A topic on its owner broker: its managed ledger, producers and subscriptions. Also the table of
-// all topics of a loop, and how they are loaded and closed.
+// A topic on the broker that owns it: its managed ledger (the log), producers and subscriptions.
+// Also the table of all topics of an event loop, and the functions that load and close topics.
 //
 // Loop: one of the broker's loops; a topic belongs to the loop that its name selects
 // (broker/types/topic_loop.h).
@@ -29,13 +29,13 @@ struct broker_whole;
 struct topic_policies;
 struct txn_coordinators;
 
-// A request that waits for a topic or for a subscription of it. `done` is called once, in a later
-// turn.
+// A request that waits until a topic is loaded, or a subscription is open. The caller owns the
+// struct. `done` is called once, in a later turn of the loop.
 struct broker_wait {
     void (*done)(struct broker_wait *wait, rt_err err);
     struct broker_topic *topic;  // results
     struct broker_subscription *subscription;
-    const char *why;  // result: the reason of a failure, for people
+    const char *why;  // result: the error message, if the request has failed
     // Set before broker_topic_get: load the topic only if this broker already owns its bundle.
     bool only_held;
     // Set before broker_topic_get: the admin API creates the topic, so it is created even if
@@ -43,12 +43,14 @@ struct broker_wait {
     bool is_explicit;
     bool deletes;  // set before broker_topic_get: the request is about to delete the topic
     // Set with `deletes`: once the log is open, the request gets the topic even if its cursors or
-    // features fail to load. It may only end the topic, within `done`.
+    // features fail to load. The caller may then only close or delete the topic, within `done`.
     bool is_forced;
-    // Set before broker_topic_get: a replicator, which creates no partition without its partitioned
-    // topic.
+    // Set before broker_topic_get: the caller is a replicator, so a partition is created only if
+    // its partitioned topic exists.
     bool is_of_replicator;
-    const char *mark;  // static; set before: a new cursor is created with this number, as -1
+    // Set before broker_topic_subscribe, or NULL: the static name of a property that a new cursor
+    // is created with. Its value is -1.
+    const char *mark;
     uint64_t start;    // private from here
     bool creates;
     struct rt_list link;
@@ -69,20 +71,20 @@ enum broker_topic_state { BROKER_TOPIC_LOADING, BROKER_TOPIC_READY, BROKER_TOPIC
 // State that exists only while a topic is being loaded.
 struct broker_topic_loading {
     struct broker_topic *topic;
-    struct broker_ask ask;  // who owns the topic's bundle
+    struct broker_ask ask;  // looks up the owner of the topic's bundle
     struct broker_namespace_wait space;
-    uint32_t topics_max;  // limit of the namespace; 0: no limit
+    uint32_t topics_max;  // most topics that the namespace may have; 0: no limit
     struct meta_record_op record;
     struct managed_open open;
     struct rt_arena arena;
-    struct rt_buf shadow_source;  // of a partition, ends with a 0; empty: none
+    struct rt_buf shadow_source;  // source of a shadow partition, NUL-terminated; empty: none
     bool only_held;
     bool is_forced;                // a forced deletion waits, so loading goes on after a failure
-    bool takes_shared_partitions;  // a partition needs no automatic creation
-    bool is_name_unknown;          // the topic is not created, since the shared store is away
+    bool takes_shared_partitions;  // may create a partition although automatic creation is off
+    bool is_name_unknown;          // not created, since the configuration store does not answer
     bool reads_policies;           // waits for the topic's own policies; nothing is open yet
     bool is_outdated;              // policies have changed since loading began
-    size_t cursors_begun;          // cursors of `record` that were started
+    size_t cursors_begun;          // listed cursors whose opening has begun
     unsigned cursors_opening;
     const char *why;  // the reason if loading fails
 };
@@ -100,7 +102,7 @@ struct broker_trimming {
 struct broker_topic {
     struct broker_topics *topics;
     struct rt_loop *loop;
-    struct rt_account *account;  // of its tenant; held
+    struct rt_account *account;  // its tenant's account; the topic has a reference
     UT_hash_handle hh;           // by full name
     char *full;
     struct broker_name name;  // borrows from `full`
@@ -108,25 +110,26 @@ struct broker_topic {
     enum broker_topic_state state;
     bool creates : 1;      // create the topic if it does not exist and its policies permit it
     bool is_wanted : 1;    // the request that loads it asked for creation
-    bool has_whole : 1;    // it is a partition, and its partitioned topic existed at the load
-    bool is_explicit : 1;  // that request needs no automatic creation
+    bool has_whole : 1;    // a partition whose partitioned topic existed when it was loaded
+    bool is_explicit : 1;  // that request may create it although automatic creation is off
     // `task` is scheduled to complete `waiting`; the managed ledger is being closed; the topic is
     // to be deleted.
     bool is_telling : 1, is_log_closing : 1, is_deleting : 1;
-    bool is_evicted : 1;  // is closed when loading ends, for example since its bundle was unloaded
-    bool has_listener : 1;       // a feature follows its events (events.h)
+    bool is_evicted : 1;         // close it once it is loaded, e.g. because its bundle was unloaded
+    bool has_listener : 1;       // a feature has the hook `on_entry_event` (events.h)
     struct rt_task task;         // completes `waiting`, or runs when the managed ledger is closed
     struct rt_list waiting;      // struct broker_wait
     struct managed_ledger *log;  // NULL: not open
     struct managed_events events;
-    // No reader may get this entry or a later one yet, because a transaction is open. 0: none.
+    // The ordinal of the first entry that no reader may get yet, because a transaction is open. 0:
+    // there is none.
     uint64_t held_from;
     struct rt_list *held_back;  // publishes that wait for a feature; NULL: none
     struct rt_list producers;
     struct broker_admission admission;
-    struct broker_part *parts;                  // features that it uses, in the order of the table
+    struct broker_part *parts;                  // state of its features, in the order of the table
     struct broker_subscription *subscriptions;  // uthash by name
-    // Cursors with reserved names (subscribing.h), by name.
+    // Internal cursors, such as those of replicators (subscribing.h); uthash by name.
     struct broker_subscription *cursors;
     struct broker_cursor_change *changes;  // uthash by name: cursors being opened or closed
     struct broker_whole *whole;            // its partitioned topic (properties.h); NULL: none
@@ -138,7 +141,7 @@ struct broker_topic {
 
     // Loading and closing.
     struct broker_topic_loading *loading;  // NULL: not being loaded
-    struct rt_buf *overrides;              // the record of its topic policies; NULL: none
+    struct rt_buf *overrides;              // its topic-level policies as stored; NULL: none
     unsigned holds;                        // operations under way: the topic is not freed before 0
     rt_err err;
     struct broker_retry *retry;  // NULL: no retry is scheduled
@@ -146,13 +149,13 @@ struct broker_topic {
     struct broker_subscriber *subscribers;  // clients that subscribed recently (limits.c)
     struct broker_trimming *trimming;       // NULL: no trimming is under way
     struct rt_list endings;
-    struct broker_keeping *keeping;  // it is being deleted, and its log is kept; NULL: no
+    struct broker_keeping *keeping;  // set while it is deleted but its log is kept; else NULL
 };
 
 // ALL TOPICS of a loop
 
-// A walk over all topics in several turns. If its next topic is freed, it goes on with the one
-// behind that.
+// An iterator over all topics that stays valid across turns of the loop. If the topic in `next` is
+// freed, `next` advances to the following topic.
 struct broker_walk {
     struct broker_topic *next;
     struct broker_walk *other;  // private
@@ -173,7 +176,7 @@ enum {
 struct broker_shared_rate {
     struct broker_rate_limit share, whole;
     struct broker_rate rate;
-    struct broker_stored used;  // counted for the next share; reset by broker/node/rate_shares.c
+    struct broker_stored used;  // usage that sets the next share (broker/node/rate_shares.c)
 };
 
 struct broker_topics {
@@ -186,34 +189,34 @@ struct broker_topics {
     // Transaction coordinators of this loop; NULL: transactions are off. Set by broker/node.
     struct txn_coordinators *coordinators;
     struct managed_options options;
-    struct managed_batching ack_batching;  // of logs of acknowledgements within transactions
+    struct managed_batching ack_batching;  // for the logs of transactional acknowledgements
     // Policies of namespaces; its `settings` are the broker's defaults.
     struct broker_namespaces spaces;
     struct broker_topic *items;     // uthash by full name, in the order of loading
-    struct broker_common *commons;  // what features share among all topics
+    struct broker_common *commons;  // state that features share among all topics
     struct broker_whole *wholes;    // partitioned topics of the loaded partitions, by name
     struct broker_walk *walks;
     unsigned holds;  // operations under way: the table is not closed before 0
     struct rt_timer stats;
     struct broker_walk stats_walk;
     bool is_ticking;        // `stats_walk` is under way
-    unsigned upkeep_count;  // trimmings, and deletions of unused topics, that are under way
+    unsigned upkeep_count;  // running trims and deletions of unused topics
     // One more than the highest number of a partition that was ever loaded.
     uint32_t partition_bound;
     struct broker_bundle_loads bundle_loads;
     struct rt_list gap_sources;                    // broker/types/unreplicated_state.h
     struct rt_list departures;                     // departures.h
     void (*released)(struct broker_topic *topic);  // broker_topic_released
-    // Topics that are being loaded, also for a whole bundle, except while a topic waits for its
-    // policies.
+    // Number of topics that are being loaded, including loads of a whole bundle. A topic does not
+    // count while it waits for its policies.
     unsigned loading_count;
     uint64_t wall_offset_ns;                            // wall clock minus the loop's clock
     struct broker_shared_rate publishing, dispatching;  // of all topics together
-    // Key_Shared: limits of broker_subscription_waiting_max for a subscription, and for each of its
-    // consumers. 0: none.
+    // Key_Shared: how many entries may wait for the consumer of their key, per subscription and per
+    // consumer (broker_subscription_waiting_max). 0: no limit.
     uint64_t waiting_max, consumer_waiting_max;
-    uint64_t redeliveries;  // entries whose redeliveries are counted, of all subscriptions
-    struct rt_log_limit size_log_limit;  // for entries above a limit of bookies or clients
+    uint64_t redeliveries;               // entries with a redelivery count, in all subscriptions
+    struct rt_log_limit size_log_limit;  // limits log lines about oversized entries
     bool counts_batches;                 // dispatchThrottlingOnBatchMessageEnabled
     bool limits_backlogs_only;  // the inverse of dispatchThrottlingOnNonBacklogConsumerEnabled
     bool skips_lost;            // autoSkipNonRecoverableData
@@ -235,7 +238,7 @@ void broker_topics_close(struct broker_topics *topics, struct rt_task *closed);
 // the topic is being closed; RT_ELOCKED: another broker owns it.
 void broker_topic_get(struct broker_topics *topics, const struct broker_name *name,
                       struct broker_wait *wait, bool creates);
-// Keeps the table from being closed until broker_topics_drop.
+// Delays the end of broker_topics_close until the matching broker_topics_drop.
 void broker_topics_hold(struct broker_topics *topics);
 void broker_topics_drop(struct broker_topics *topics);
 // Closes all topics of a bundle, including those that are being loaded, then calls `done`.
@@ -248,15 +251,16 @@ struct broker_bundle_closing {
     struct rt_task task;
 };
 void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_closing *evicting);
-// Fails the requests that wait for a log of the bundle to close, so their clients look up again.
+// Fails the requests that wait for a closing topic of the bundle, so their clients repeat the
+// lookup.
 void broker_topics_refuse_waiting(struct broker_topics *topics,
                                   const struct broker_bundle_closing *evicting);
 // Logs which topics of the bundle are still open.
 void broker_topics_name_open(const struct broker_topics *topics,
                              const struct broker_bundle_closing *evicting);
 struct broker_topic *broker_topic_find(struct broker_topics *topics, struct rt_bytes full);
-// Calls `visit` for the topic with the full name `whole` and for each of its
-// partitions, if they are in the table. `visit` may free no other topic.
+// Calls `visit` for the topic with the full name `whole` and for each of its partitions, as far as
+// they are in the table. `visit` may free the visited topic, but no other.
 void broker_topics_visit_partitions(struct broker_topics *topics, struct rt_bytes whole,
                                     void (*visit)(struct broker_topic *topic, void *context),
                                     void *context);
@@ -285,14 +289,14 @@ static inline bool broker_topic_is_internal(const struct broker_name *name) {
     return broker_name_is_system(name) ||
            rt_bytes_starts_with(name->full, RT_BYTES_LITERAL(BROKER_HEALTH_TOPIC));
 }
-// The same, and all topics of the tenant `pulsar`.
+// Whether broker_topic_is_internal holds, or the topic belongs to the tenant `pulsar`.
 static inline bool broker_topic_is_system(const struct broker_topic *topic) {
     return broker_topic_is_internal(&topic->name) ||
            rt_bytes_equal(topic->name.tenant, RT_BYTES_LITERAL("pulsar"));
 }
 
-// What a loaded topic is charged to its tenant: itself, its log, an open ledger, and the copies of
-// its name.
+// Returns the bytes that a loaded topic counts against its tenant's memory: the topic, its log, an
+// open ledger, and the copies of its name.
 static inline size_t broker_topic_resident_size(const struct broker_topic *topic) {
     return (5 << 10) + 4 * topic->name.full.size;
 }
@@ -302,7 +306,8 @@ void broker_topic_configure(struct broker_topic *topic, const struct broker_sett
 // Reads the policies of a topic again after they have changed, for each of its partitions that is
 // loaded.
 void broker_topics_overridden(struct broker_topics *topics, const struct broker_name *name);
-// Keeps the topic in memory until broker_topic_drop. Closing it may begin meanwhile.
+// Takes a reference: the topic is not freed, and does not finish loading, until broker_topic_drop.
+// It may begin to close meanwhile.
 void broker_topic_hold(struct broker_topic *topic);
 void broker_topic_drop(struct broker_topic *topic);
 // Closes the topic if it is ready. Its clients are disconnected and may connect again.
@@ -310,42 +315,43 @@ void broker_topic_close(struct broker_topic *topic);
 // Closes the topic, or waits until it is closed, then calls `ending`. `deletes`: also deletes the
 // log and all subscriptions; RT_EAGAIN if the topic was not ready, and then nothing is deleted.
 void broker_topic_end(struct broker_topic *topic, struct broker_ending *ending, bool deletes);
-// Deletes the topic likewise, but never keeps its log (deleted/keeping.h).
+// As broker_topic_end with `deletes`, but never keeps the log for an undelete (deleted/keeping.h).
 void broker_topic_discard(struct broker_topic *topic, struct broker_ending *ending);
-bool broker_topic_is_used(const struct broker_topic *topic);  // it has producers or consumers
+// Whether the topic has producers or consumers, or a feature reports `is_in_use`.
+bool broker_topic_is_used(const struct broker_topic *topic);
 // Starts to delete ledgers that no cursor and no retention policy needs.
 void broker_topic_trim(struct broker_topic *topic);
-// Deletes all messages, whether or not subscriptions have acknowledged them and retention has
-// ended, then calls `ending`.
+// Deletes all messages, also unacknowledged ones and those that retention keeps, then calls
+// `ending`.
 void broker_topic_truncate(struct broker_topic *topic, struct broker_ending *ending);
 // Advances subscriptions beyond entries that were trimmed.
 void broker_topic_trimmed(struct broker_topic *topic);
-// Runs the dispatch of all subscriptions with consumers, because there are new entries or limits
-// have changed.
+// Schedules dispatch for all subscriptions that have consumers. Call it when there are new entries,
+// or a limit has changed.
 void broker_topic_wake(struct broker_topic *topic);
 // Returns the last ordinal that readers may get now.
 static inline uint64_t broker_topic_last_readable(const struct broker_topic *topic) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     return topic->held_from && topic->held_from <= last ? topic->held_from - 1 : last;
 }
-// Asks the features again about entries that wait for one of them (BROKER_PUBLISH_WAIT). If the
-// topic closes, they fail, and their clients send them again.
+// Submits the publishes again that a feature has delayed (BROKER_PUBLISH_WAIT). If the topic
+// closes, they fail, and their clients send them again.
 void broker_topic_resume(struct broker_topic *topic);
 // Calls broker_topic_wake after a second.
 void broker_topic_retry(struct broker_topic *topic);
 
-// INTERNAL: functions that the files of this folder share.
-// Loading fails for this reason, unless it has failed before.
+// Makes loading fail with `err` and the message `why`. The first failure counts. Features call it,
+// too.
 void broker_topic_fail(struct broker_topic *topic, rt_err err, const char *why);
 // Completes the requests in `waiting`.
 void broker_topic_waits_end(struct broker_topic *topic);
-// Does the same in a later turn.
+// Calls broker_topic_waits_end in a later turn.
 void broker_topic_tell(struct broker_topic *topic);
 // Tells the features that the topic was loaded, or that its settings have changed.
 void broker_topic_parts_configure(struct broker_topic *topic);
 void broker_topic_retry_end(struct broker_topic *topic);  // undoes broker_topic_retry
-// Reads the topic's own policies, then calls `done`. NULL: applies them to the topic, which is
-// ready.
+// Reads the topic-level policies, then calls `done`. If `done` is NULL, the topic must be ready,
+// and the policies are applied to it.
 void broker_topic_policies_read(struct broker_topic *topic,
                                 void (*done)(struct broker_topic *topic, rt_err err));
 void broker_topic_policies_drop(struct broker_topic *topic);
@@ -358,7 +364,8 @@ void broker_dispatch_init(struct broker_subscription *subscription);
 // Continues to close the topic, and frees it at the end, if it is being closed and no operation is
 // under way.
 void broker_topic_maybe_closed(struct broker_topic *topic);
-void broker_walks_forget(struct broker_topic *topic);  // it is about to be freed
+// Advances iterators past a topic that is about to be freed.
+void broker_walks_forget(struct broker_topic *topic);
 // Continues to load or to close a topic, because its last hold was dropped.
 void broker_topic_released(struct broker_topic *topic);
 void broker_topics_maybe_closed(struct broker_topics *topics);

@@ -1,10 +1,11 @@
 // The ordered list of a topic's ledgers, and conversions between positions and ordinals. Pure.
 //
 // A POSITION names an entry by ledger id and entry id. Ledger ids have gaps, and ledgers are
-// created and deleted, so positions cannot be subtracted. A ORDINAL is the ordinal number of an
-// entry among all entries that the topic has had since it was opened. The first entry has ordinal
-// 1, and trimming ledgers changes no ordinal. Ordinal r also means "all entries up to r", and
-// ordinal 0 "no entries".
+// created and deleted, so positions cannot be subtracted. An ORDINAL is the sequence number of an
+// entry among all entries that the topic has had since it was opened; it may differ after the next
+// open. The first entry has ordinal 1, and trimming ledgers changes no ordinal. Ordinal r also
+// means "all entries up to r", and ordinal 0 "no entries". A SPAN is the range of ordinals in one
+// ledger.
 //
 // Only the last ledger grows. The number of entries in the others was fixed when they were closed
 // or recovered.
@@ -19,21 +20,22 @@ struct broker_ledger_span {
     uint64_t entries;
 };
 
-// The first of consecutive spans that a filler writes together.
+// Describes the first span of a group: consecutive spans that a filler computes together.
 struct broker_span_group {
     size_t number;
     int64_t ledger;
     uint64_t before;
 };
 
-// Provides the first spans of a very long list when they are first looked at.
+// Computes the oldest spans of a very long list lazily, when they are first accessed.
 struct broker_span_filler {
     // Writes the spans around the one that was appended as number `index`, counted from 0.
     // items[0] is number `moved`.
     void (*fill)(struct broker_span_filler *filler, size_t index, struct broker_ledger_span *items,
                  size_t moved);
-    size_t count;  // of these spans; each has entries
-    // Ascending, and followed by one that begins behind the last span. A search fills one group.
+    size_t count;  // number of spans that the filler provides; none is empty
+    // In ascending order, followed by a sentinel that begins after the last span. A search computes
+    // only one group.
     const struct broker_span_group *groups;
     size_t group_count;
 };
@@ -43,12 +45,12 @@ struct broker_ledger_list {
     size_t first, count, capacity;
     uint64_t trimmed;  // ordinal of the last entry that was ever written, if all ledgers are gone
     struct broker_span_filler *filler;  // NULL: none
-    size_t moved;                       // trimmed spans that have left `items`
+    size_t moved;                       // number of trimmed spans that were removed from `items`
 };
 
 void broker_ledger_list_fini(struct broker_ledger_list *ledger_list);
 
-// Gives a new list the spans of the filler, which it borrows.
+// Starts an empty list with the spans of `filler`, which the list borrows.
 void broker_ledger_list_begin(struct broker_ledger_list *ledger_list,
                               struct broker_span_filler *filler);
 // Adds a new last ledger. Ledger ids must ascend.

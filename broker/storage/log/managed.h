@@ -1,4 +1,4 @@
-// The endless log of a topic: Pulsar's managed ledger, with Pulsar's records and paths
+// The managed ledger: the append-only log of a topic, as in Pulsar, with Pulsar's records and paths
 // (docs/protocols/pulsar-broker.md, "Managed ledger").
 //
 // Entries are written to one BookKeeper ledger after another. The list of ledgers is a record in
@@ -10,11 +10,11 @@
 // Appends do not wait for the metadata service, except for the first ledger of the topic and after
 // a ledger has failed.
 //
-// Clients and stored records name an entry by its position; this code counts with its ordinal
-// (ledger_list.h).
+// Clients and stored records name an entry by its position (ledger id, entry id). This interface
+// uses its ordinal, a sequence number without gaps (ledger_list.h).
 //
-// Loop: the context's. Operations are caller-owned and complete exactly once, on the loop, never
-// before the starting call returned.
+// Loop: the context's. The caller owns the struct of each operation. An operation completes exactly
+// once, on the loop, and never before the call that started it has returned.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_MANAGED_H
 #define GEMINGA_BROKER_STORAGE_LOG_MANAGED_H
 
@@ -28,8 +28,8 @@
 struct managed_ledger;
 struct offload_storage;  // broker/storage/offload/storage.h
 
-// Memory for the newest entries of all managed ledgers of a loop. Once it is full, a managed ledger
-// drops its own oldest cached entries when it appends.
+// The memory limit that the tail caches of all managed ledgers of a loop share. A tail cache has a
+// log's newest entries. At the limit, a log that appends drops its own oldest cached entries.
 struct managed_tails {
     size_t bytes, bytes_max;
     struct managed_tenant *tenants;  // private; uthash by account
@@ -42,56 +42,59 @@ struct managed_context {
     struct ledger_client *ledgers;
     struct managed_tails *tails;              // NULL: each managed ledger has only its own limit
     struct managed_close_queue *close_queue;  // NULL: any number may close at once
-    // Tell whether the bookies of a cursor's ledger are registered. NULL: not known.
+    // Used to find out whether the bookies of a cursor's ledger are registered. NULL: unknown.
     struct ledger_store *store;
     struct bookie_registry *registry;
-    size_t assumed_frame_size;  // of bookies that announce none (bookie_registry_frame_size_max)
-    // Where ledgers may be stored, ends with NULL. NULL: managed_sources.
+    size_t assumed_frame_size;  // frame limit assumed for bookies that announce none
+    // The kinds of storage that ledgers are read from, NULL-terminated. NULL: managed_sources.
     const struct managed_source_kind *const *sources;
-    struct offload_storage *offload;  // of the sources in tiered storage; NULL: there are none
-    // The operator has not permitted to skip entries (autoSkipNonRecoverableData), so reads
-    // withhold the errors after which a reader would go on behind them: see absence.h.
+    struct offload_storage *offload;  // tiered storage; NULL: there is none
+    // True if autoSkipNonRecoverableData is off. A read of an entry that seems to be lost then
+    // fails with RT_EUNREACHABLE, so that the reader tries again and does not skip it. absence.h
+    // has the exceptions.
     bool awaits_absent;
-    // A broker that may not know mirrors could take a topic over, so none is begun: appends wait
-    // while the record is uncertain (managed_mirror.c).
+    // True if a broker of another kind or release could take over a topic. While the outcome of a
+    // rollover is unknown, appends then wait instead of going to both ledgers (managed_mirror.c).
     bool avoids_mirrors;
-    bool has_apache_brokers;  // one is registered, and reads no frame above assumed_frame_size
+    // An Apache broker is registered; it reads no frame above assumed_frame_size.
+    bool has_apache_brokers;
 };
 
 struct managed_events {
     // Another broker owns the topic now, and nothing can be appended. Called once. The receiver
     // closes the managed ledger.
     void (*lost)(struct managed_events *events, rt_err err);
-    // Appends go to a new ledger, and the record has the end of the one before. May be NULL.
+    // A rollover has completed: appends go to a new ledger, and the record has the length of the
+    // previous one. May be NULL.
     void (*rolled)(struct managed_events *events);
-    // Of a shadow topic: the source topic has ledgers or entries that this topic did not know, or
-    // has deleted some. May be NULL.
+    // For a shadow topic: its source topic has added or deleted ledgers or entries. May be NULL.
     void (*followed)(struct managed_events *events);
 };
 
 struct managed_options {
-    struct ledger_recipe recipe;  // custom metadata: see origin.h; its memory is borrowed
+    struct ledger_recipe recipe;  // quorums and metadata (origin.h) of new ledgers; borrowed
     uint64_t entries_max;         // [50000] per ledger
     uint64_t bytes_max;           // [2 GiB] per ledger
-    uint64_t age_max_ms;          // [4 h] then the next ledger is created
+    uint64_t age_max_ms;          // [4 h] age at which a ledger is replaced by a new one
     uint64_t age_min_ms;  // [10 min] minimum age of a ledger before the next one; 0: no minimum
-    uint64_t rollover_wait_ms;  // [100] then appends go on in the full ledger
+    uint64_t rollover_wait_ms;  // [100] longest wait for a new ledger; then the full one goes on
     // How long, and how many bytes of, consumed entries are kept. -1: no limit. If one of them
     // is 0, nothing is kept, as in Pulsar.
     int64_t retention_ms, retention_bytes;
-    // How to reach tiered storage, valid as long as the context. NULL: as the broker does.
+    // How to reach tiered storage; valid as long as the context. NULL: the broker's settings.
     const struct offload_settings *offload;
     bool prefers_bookies;      // read offloaded ledgers from the bookies while these have them
     size_t tail_bytes;         // [1 MiB] memory for the newest entries
     size_t pending_bytes_max;  // [64 MiB] appended and not yet stored
     // managedLedgerInfoCompressionType and managedCursorInfoCompressionType, with their thresholds.
     struct broker_record_codec record, cursor_record;
-    size_t page_ledgers;  // [0: none are made] ledgers in a page (pages/README.md)
+    size_t page_ledgers;  // [0: no pages] ledgers per page of the list (pages/README.md)
     bool creates;         // create the topic if it does not exist
-    // Creates its record; NULL: meta_record_create.
+    // Creates the topic's record; NULL: meta_record_create.
     void (*record_create)(struct meta_records *records, struct meta_record_op *op,
                           struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done);
-    // A record that a restore has yet to fill counts as missing, since opening would write it.
+    // True: a record with MANAGED_UNFINISHED_MARK counts as missing. Opening would write the
+    // record, and the restore could no longer fill it.
     bool spares_unfinished;
     bool is_automatic;  // if the topic is created, it gets MANAGED_AUTOMATIC_MARK
     // Name of the source topic if this is a partition of a shadow topic, valid until the topic is
@@ -101,16 +104,17 @@ struct managed_options {
     // managedLedgerForceRecovery: cursors open whatever error their ledger has.
     bool forces_recovery;
     struct managed_events *events;
-    // Is charged for the entries that are read, and takes turns at the bookies. Borrowed until the
-    // log has closed. NULL: none.
+    // The tenant's account. It is charged for entries that are read, and shares the bookies fairly
+    // with other accounts. Borrowed until the log has closed. NULL: none.
     struct rt_account *account;
-    bool is_of_system;  // the log serves all tenants, so it never waits for its turn
+    bool is_of_system;  // the log serves all tenants, so fair sharing never delays it
 };
 void managed_options_init(struct managed_options *options);  // Pulsar's defaults
 
 // OPENING AND CLOSING
 
-// Property of the empty record that a restore creates first. It can fill only the version 0.
+// Property of the placeholder record that a restore creates first. The restore fills the record
+// only while it has version 0.
 #define MANAGED_UNFINISHED_MARK "geminga.restoring"
 // Property of a topic that was created because a client used its name.
 #define MANAGED_AUTOMATIC_MARK "geminga.automatic"
@@ -120,16 +124,17 @@ typedef void managed_open_done_fn(struct managed_open *open, rt_err err);
 struct managed_open {
     struct managed_ledger *ledger;  // the result
     struct rt_why why;
-    // May be set until `done`, by a caller that is about to delete the log: it opens even if a
-    // ledger cannot be recovered. Then `unrecovered` has the error, and the log may lack entries.
+    // A caller that is about to delete the log may set this at any time before `done`. The log then
+    // opens even if a ledger cannot be recovered: `unrecovered` has the error, and entries may be
+    // missing.
     bool is_forced;
     rt_err unrecovered;
     managed_open_done_fn *done;  // private
 };
-// `name` is the encoded path as in Pulsar: "tenant/namespace/persistent/topic". A name that begins
-// with a slash is the whole path of the record, for a log that is no topic. Errors:
-// RT_ENOTFOUND; RT_ELOCKED: another broker opened the topic at the same time; RT_ECORRUPT: the
-// record of the topic cannot be decoded.
+// Opens a log, and takes it over from its previous owner. `name` is the encoded path as in Pulsar:
+// "tenant/namespace/persistent/topic". A name that begins with a slash is the whole path of the
+// record, for a log that is no topic. Errors: RT_ENOTFOUND; RT_ELOCKED: another broker opened the
+// topic at the same time; RT_ECORRUPT: the record of the topic cannot be decoded.
 void managed_ledger_open(const struct managed_context *context, struct managed_open *open,
                          const char *name, const struct managed_options *options,
                          managed_open_done_fn *done);
@@ -137,13 +142,14 @@ void managed_ledger_open(const struct managed_context *context, struct managed_o
 // ledgers, is open at once, and nothing may be appended to it.
 struct managed_ledger *managed_ledger_fleeting(const struct managed_context *context,
                                                const char *name);
-// Completes pending operations first, with RT_ECLOSED if they are no longer possible, then runs
-// `closed`. The caller has ended all cursors, reads and other operations before.
+// Closes the log. Pending operations complete first, with RT_ECLOSED if they are no longer
+// possible; then `closed` runs. The caller must have ended all cursors, reads and other operations.
 void managed_ledger_close(struct managed_ledger *ledger, struct rt_task *closed);
 
 const char *managed_ledger_name(const struct managed_ledger *ledger);
 const struct broker_ledger_list *managed_ledger_spans(const struct managed_ledger *ledger);
-// Valid during this turn. It lacks the oldest ledgers if these are in pages (pages/rows.h).
+// Returns the topic's record, valid during this turn of the loop. It lacks the oldest ledgers if
+// these were moved to pages (pages/rows.h).
 const struct proto_ml_info *managed_ledger_info(const struct managed_ledger *ledger);
 // Returns the value of a property of the topic. Empty: it has none.
 struct rt_bytes managed_ledger_property(const struct managed_ledger *ledger, const char *key);
@@ -165,7 +171,8 @@ typedef void managed_add_done_fn(struct managed_add *add, rt_err err);
 struct managed_add {
     struct proto_ml_position position;  // results
     uint64_t ordinal;
-    // The CRC32C of the payload. May be set directly after the call, and saves reading the payload.
+    // The CRC32C of the payload, if the caller knows it. The caller may set it directly after
+    // managed_ledger_append, which saves computing it.
     uint32_t crc32c;
     bool has_crc32c;
     managed_add_done_fn *done;  // private from here
@@ -176,12 +183,13 @@ struct managed_add {
     bool is_stored;  // in the current ledger
     uint64_t copy;   // number of its copy in the next ledger (managed_mirror.c); 0: none
 };
-// The largest payload that the bookies take and all brokers read now. If that sinks below a pending
-// append, and the append fails, the topic is lost with RT_ETOOBIG.
+// Returns the largest payload that all bookies accept and all brokers can read now. If the limit
+// falls below a pending append, and that append fails, `lost` is called with RT_ETOOBIG.
 size_t managed_ledger_payload_max(const struct managed_ledger *ledger);
-// Holds the payload. Errors of the call: RT_EBUSY (pending_bytes_max is reached), RT_ETOOBIG,
-// RT_ECLOSED (terminated or closing), RT_ELOCKED (another broker owns the topic). Errors of the
-// completion: RT_EUNREACHABLE (too few bookies), RT_ELOCKED, RT_ECLOSED.
+// Appends an entry, and takes its own reference to the payload. Errors that are returned, without a
+// call of `done`: RT_EBUSY (pending_bytes_max is reached), RT_ETOOBIG, RT_ECLOSED (terminated or
+// closing), RT_ELOCKED (another broker owns the topic). Errors that `done` gets: RT_EUNREACHABLE
+// (too few bookies), RT_ELOCKED, RT_ECLOSED.
 rt_err managed_ledger_append(struct managed_ledger *ledger, struct managed_add *add,
                              struct rt_slice payload, managed_add_done_fn *done);
 
@@ -202,7 +210,7 @@ typedef void managed_read_done_fn(struct managed_read *read, rt_err err);
 // Reads entries from the ordinal `first` on: at least one, at most count_max and, beyond the first
 // entry, at most size_max bytes.
 //
-// RT_ENOTFOUND with `gone` set: the caller goes on behind the ordinal `gone`. The entries up to it
+// RT_ENOTFOUND with `gone` set: the caller continues after the ordinal `gone`. The entries up to it
 // were trimmed, or no storage has them and the operator permits their loss (absence.h).
 // RT_ENOTFOUND with `gone` == 0: the entry has not been written yet. Any other error says nothing
 // about the entry, and the caller may read again.
@@ -211,37 +219,41 @@ struct managed_read {
     unsigned count_max;
     size_t size_max;  // 0: no limit
     bool is_shared;   // other readers need the same entries soon: reads ahead and caches
-    // For searches; may be NULL. Sees what the record or an index says about the entries around
-    // `first`, before they are fetched. If it returns true, the read succeeds with no entries.
+    // For searches; may be NULL. Called before the entries are fetched, with the summary that the
+    // record or an index has of the entries around `first`. If it returns true, the search does not
+    // need them, and the read succeeds with no entries.
     bool (*suffices)(struct managed_read *read, const struct managed_outline *outline);
     struct managed_entry *entries;  // results; valid until managed_read_fini
     unsigned count;
     uint64_t gone;
-    // With RT_EUNREACHABLE, for reports: the error and the `gone` that were withheld, if any.
+    // For diagnostics: the error and the `gone` that RT_EUNREACHABLE stands for, if any (see
+    // managed_context.awaits_absent).
     rt_err withheld;
     uint64_t withheld_gone;
     managed_read_done_fn *done;  // private from here
     struct managed_ledger *ledger;
     struct rt_list link;
-    // is_shared: link in ledger->fetches; reads that wait for this one.
+    // With `is_shared`: the link in ledger->fetches, and the reads that wait for this read.
     struct rt_list fetch, followers;
     struct rt_task finish;
     struct ledger_read read;
-    struct rt_charge charge;                   // of the entries that are on their way
+    struct rt_charge charge;                   // memory for the entries being fetched
     const struct managed_source_kind *source;  // where the ledger is read from
     struct managed_handle *handle;
-    bool is_second;    // the other source has failed
-    bool is_repeated;  // with a new handle of this source
-    rt_err doubt;      // of a source that could not tell whether it has the entry
+    bool is_second;    // this is the second source; the first one has failed
+    bool is_repeated;  // this is a retry with a new handle of the same source
+    rt_err doubt;      // error of a source that could not tell whether it has the entry
     rt_err err;
 };
-// Whether the entry is in memory, among the newest ones.
+// Whether the entry is in the tail cache, so that reading it needs no I/O.
 bool managed_ledger_is_at_hand(const struct managed_ledger *ledger, uint64_t ordinal);
-// The caller has set the first five members of `read`.
+// Starts a read; the caller has set the first five members of `read`. To read a range of entries,
+// use readers/scan.h.
 void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
                          managed_read_done_fn *done);
 void managed_read_fini(struct managed_read *read);  // releases the payloads
-// Announces a read of this size. Returns whether tiered storage has begun to fetch it.
+// A prefetch hint: about `bytes` will be read from the ordinal `first` on. Returns whether tiered
+// storage has begun to fetch them.
 bool managed_ledger_expect(struct managed_ledger *ledger, uint64_t first, size_t bytes);
 
 // UPKEEP
@@ -254,7 +266,7 @@ struct managed_draft {
     struct managed_ledger *owner;
     struct proto_ml_info next;
     struct proto_ml_ledger *ledgers;  // next.ledgers, for changes; has room for one more
-    struct rt_arena *arena;           // for what the record will refer to
+    struct rt_arena *arena;           // memory for data that the new record points to
 };
 // Edits the draft. Returns whether it has changed anything.
 typedef bool managed_edit_fn(struct managed_op *op, struct managed_draft *draft);
@@ -263,7 +275,7 @@ struct managed_op {
     managed_op_done_fn *done;  // private, as are all below
     struct rt_list link;
     managed_edit_fn *edit;  // NULL: deletes the record
-    bool is_last;           // no entry is appended after it
+    bool is_last;           // no entry may be appended after this operation
     uint64_t consumed, discarded;
     bool ignores_retention;
     const struct proto_ml_property *properties;  // NULL: only `property`
@@ -277,7 +289,8 @@ struct managed_op {
 // the current record, and is not called if the topic is lost before. Appends go on meanwhile.
 void managed_ledger_change(struct managed_ledger *ledger, struct managed_op *op,
                            managed_edit_fn *edit, managed_op_done_fn *done);
-// For edits: deletes a ledger once the record is written. stays_offloaded: only from the bookies.
+// For a managed_edit_fn: deletes a ledger once the record is written. With `stays_offloaded` its
+// copy in tiered storage stays.
 void managed_draft_delete(struct managed_draft *draft, const struct proto_ml_ledger *ledger,
                           bool stays_offloaded);
 
@@ -324,7 +337,7 @@ struct managed_release {
 };
 void managed_ledger_release(struct managed_ledger *ledger, struct managed_release *release,
                             managed_release_done_fn *done);
-// Ends it without waiting for tiered storage, because the topic closes.
+// Ends a release without waiting for tiered storage, because the topic closes.
 void managed_ledger_release_stop(struct managed_release *release);
 // The topic closes: present and future reads do not wait for tiered storage. They use the bookies,
 // or fail with RT_ECANCELED.
@@ -334,7 +347,7 @@ void managed_ledger_offload_by(struct managed_ledger *ledger,
                                const struct offload_settings *offload, bool prefers_bookies);
 // Changes the limits of retention, from the next trim on.
 void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes);
-// Takes over the size and the ages at which a ledger is full.
+// Changes the limits of size and age at which a ledger is replaced, to the values in `limits`.
 void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_options *limits);
 // As managed_ledger_set_property, for several properties at once. Their keys differ. A null value
 // removes the property, and an empty one is stored. Borrows them until the operation is done.

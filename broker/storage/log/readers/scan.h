@@ -25,8 +25,8 @@ struct managed_scan;
 struct managed_scan_calls {
     // The entry is borrowed for the call.
     void (*on_entry)(struct managed_scan *scan, const struct managed_entry *entry);
-    // Returns whether to pass the gap. If not, the scan ends in front of it, with the cause as its
-    // error. NULL: passes RT_ENOTFOUND only.
+    // Returns true to skip the gap. Otherwise the scan ends before the gap, with the cause as its
+    // error. NULL: skips only gaps with the cause RT_ENOTFOUND.
     bool (*on_gap)(struct managed_scan *scan, struct managed_gap gap);
     // Asked before each read and each other call. If true, for example because the topic is
     // closing, the scan ends with RT_ECANCELED once no read is in flight. May be NULL.
@@ -36,8 +36,8 @@ struct managed_scan_calls {
 };
 
 struct managed_scan {
-    // The first ordinal that has not been taken: start there to resume after a pause or an error.
-    // `on_entry` and `on_gap` may raise it to skip entries.
+    // The first ordinal that no callback has handled: start there to resume after a pause or an
+    // error. `on_entry` and `on_gap` may raise it to skip entries.
     uint64_t next;
     rt_err withheld;  // with RT_EUNREACHABLE: as in struct managed_read
     uint64_t last;    // private from here
@@ -54,7 +54,7 @@ void managed_scan_start(struct managed_scan *scan, struct managed_ledger *log, u
                         uint64_t last, const struct managed_scan_calls *calls);
 // Ends the scan early, with RT_OK, after the entries or the gap of the current read.
 void managed_scan_pause(struct managed_scan *scan);
-// For `on_entry`: ends the scan with RT_OK in front of this entry.
+// For `on_entry`: ends the scan with RT_OK. The current entry counts as not handled.
 void managed_scan_stop(struct managed_scan *scan);
 
 #endif
