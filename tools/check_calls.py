@@ -26,45 +26,21 @@ FOLDERS = {
     "runtime/sim": 20,
 }
 
-# The files outside LOG_FOLDER that may call managed_ledger_read. Other code reads through scan.h, so
-# that gaps, damage and errors are told apart in one place. Remove lines; add none.
+# The files that may call managed_ledger_read. Other code reads through scan.h, so that gaps, damage
+# and errors are told apart in one place. Remove lines; add none.
 LOG_FOLDER = "broker/storage/log/"
+LOG_DEFINERS = {LOG_FOLDER + "managed.h", LOG_FOLDER + "managed_read.c"}
 LOG_READ = re.compile(r"\bmanaged_ledger_read\b")
 LOG_READERS = {
-    # They hand whole reads to consumers or other callers.
+    LOG_FOLDER + "readers/scan.c",
+    LOG_FOLDER + "readers/scattered_read.c",
+    # They hand whole reads to other code, or share a callback with reads of the compacted ledger.
+    "broker/http/search/walk.c",
     "broker/parts/offsets/walk.c",
-    "broker/parts/queues/shared/side_log_io.c",
     "broker/parts/replication/replicator_read.c",
-    "broker/parts/replication/shadow_replicator.c",
     "broker/service/backlogs/state.c",
     "broker/service/fetch/topic_read.c",
     "broker/topic/dispatch.c",
-    # They read single entries, or search.
-    "broker/http/cluster/heartbeat.c",
-    "broker/http/topics/messages.c",
-    "broker/http/topics/positions.c",
-    "broker/http/trace/trace_call.c",
-    "broker/parts/clock.c",
-    "broker/parts/entry_metadata.c",
-    "broker/parts/queues/split/piece_search.c",
-    "broker/topic/search.c",
-    # They read ranges with a loop of their own.
-    "broker/coordinators/transactions/log.c",
-    "broker/http/region/loaded_topics.c",
-    "broker/http/search/walk.c",
-    "broker/http/topics/backlog.c",
-    "broker/parts/compaction/stream.c",
-    "broker/parts/offsets/chunk_ranges.c",
-    "broker/parts/offsets/cut_chunks.c",
-    "broker/parts/offsets/survey.c",
-    "broker/parts/queues/halves/views.c",
-    "broker/parts/queues/retries/letters.c",
-    "broker/parts/queues/shared/side_log.c",
-    "broker/parts/queues/trace/key_index.c",
-    "broker/parts/queues/trace/key_search.c",
-    "broker/parts/replication/positions/origins.c",
-    "broker/parts/replication/snapshot_search.c",
-    "broker/service/machines/own_log.c",
 }
 
 # A function or constant that other files can see. clang-format puts its name on the first line.
@@ -111,7 +87,7 @@ def circles_of(calls: dict[str, list[str]]) -> list[list[str]]:
 
 
 def check_log_reads(source: Source, report: Report) -> None:
-    if source.is_test or source.path.startswith(LOG_FOLDER):
+    if source.is_test or source.path in LOG_DEFINERS:
         return
     call = LOG_READ.search(source.code)
     if call and source.path not in LOG_READERS:

@@ -3,6 +3,7 @@
 #include "broker/forms/version.h"
 #include "broker/parts/parts.h"
 #include "broker/storage/log/absence.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/entry.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
@@ -26,7 +27,7 @@ struct clock {
 };
 
 struct search {
-    struct managed_read read;
+    struct managed_lookup lookup;
     struct clock *clock;
     struct rt_timer retry;
     uint64_t ordinal;
@@ -53,7 +54,7 @@ static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
 
 // THE LAST ENTRY. The search holds the topic, also between two attempts.
 
-static void on_read(struct managed_read *read, rt_err err);
+static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer);
 
 static void search_end(struct clock *self, uint64_t time_us) {
     struct broker_topic *topic = self->part.topic;
@@ -73,8 +74,7 @@ static void entry_read(struct rt_timer *retry) {
     if (topic->state == BROKER_TOPIC_CLOSING ||
         search->ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log)))
         return search_end(search->clock, 0);
-    search->read = (struct managed_read){.first = search->ordinal, .count_max = 1};
-    managed_ledger_read(topic->log, &search->read, on_read);
+    managed_lookup_start(&search->lookup, topic->log, search->ordinal, on_read);
 }
 
 static void read_repeat(struct search *search, rt_err cause) {
@@ -90,16 +90,15 @@ static void read_repeat(struct search *search, rt_err cause) {
     broker_topic_resume(topic);  // releases the entries of producers that have left
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct search *search = rt_container_of(read, struct search, read);
+static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct search *search = rt_container_of(lookup, struct search, lookup);
     struct broker_entry_facts facts;
-    bool is_lost = err == RT_ECORRUPT || err == RT_EUNSUPPORTED ||
-                   (err == RT_ENOTFOUND && read->gone >= read->first);
-    bool is_read = !err && !broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
+    if (answer->outcome == MANAGED_FAILED &&
+        search->clock->part.topic->state != BROKER_TOPIC_CLOSING)
+        return read_repeat(search, answer->withheld ? answer->withheld : answer->err);
+    bool is_read =
+        answer->entry && !broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts);
     uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0;
-    managed_read_fini(read);
-    if (err && !is_lost && search->clock->part.topic->state != BROKER_TOPIC_CLOSING)
-        return read_repeat(search, read->withheld ? read->withheld : err);
     // A log without any times takes one read.
     bool goes_on = !time_us && (!is_read || facts.is_marker) && ++search->passed < PASSED_MAX;
     if (!goes_on) return search_end(search->clock, time_us);

@@ -26,11 +26,10 @@ static void index_raise(struct broker_entry_metadata *self, int64_t index) {
 
 enum { DAMAGED_MAX = 100 };
 
-static void on_last(struct managed_read *read, rt_err err);
+static void on_last(struct managed_lookup *lookup, const struct managed_answer *answer);
 
 static void last_read(struct broker_entry_metadata *self, uint64_t ordinal) {
-    self->read = (struct managed_read){.first = ordinal, .count_max = 1};
-    managed_ledger_read(self->part.topic->log, &self->read, on_last);
+    managed_lookup_start(&self->lookup, self->part.topic->log, ordinal, on_last);
 }
 
 static void on_final_saved(struct managed_op *op, rt_err err) {
@@ -73,22 +72,23 @@ static uint64_t earlier_of(const struct broker_entry_metadata *self,
 
 // If the last entry is damaged in all copies, the one before it is read. Each damaged entry counts
 // as one message.
-static void on_last(struct managed_read *read, rt_err err) {
-    struct broker_entry_metadata *self = rt_container_of(read, struct broker_entry_metadata, read);
+static void on_last(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct broker_entry_metadata *self =
+        rt_container_of(lookup, struct broker_entry_metadata, lookup);
+    const rt_err err = answer->err;
     struct broker_topic *topic = self->part.topic;
     struct broker_entry_facts facts;
     uint64_t next = 0;
     int64_t index = 0;
-    bool is_read = !err && !broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
+    bool is_read = !err && !broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts);
     bool has_index = is_read && index_read(&facts, &index);
     if (has_index) index_raise(self, index + self->damaged);
-    if (is_read && !has_index) next = earlier_of(self, &read->entries[0], facts.is_marker);
+    if (is_read && !has_index) next = earlier_of(self, answer->entry, facts.is_marker);
     if (err == RT_ECORRUPT && !self->damaged++)
         rt_log_error("broker",
                      "the last entry is damaged, so indexes of messages may repeat topic=%s",
                      topic->full);
-    if (err == RT_ECORRUPT && self->damaged < DAMAGED_MAX) next = read->first - 1;
-    managed_read_fini(read);
+    if (err == RT_ECORRUPT && self->damaged < DAMAGED_MAX) next = answer->ordinal - 1;
     if (next > broker_ledger_list_first(managed_ledger_spans(topic->log)))
         return last_read(self, next);
     if (has_index && !topic->settings.adds_indexes) return final_save(self);

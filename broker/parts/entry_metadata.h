@@ -13,6 +13,7 @@
 #define GEMINGA_BROKER_PARTS_ENTRY_METADATA_H
 
 #include "broker/parts/parts.h"
+#include "broker/storage/log/readers/scan.h"
 
 enum { BROKER_INDEX_SIZE = 24 };  // of an index as text
 
@@ -29,7 +30,7 @@ struct broker_entry_metadata {
     struct proto_ml_property finals[2];
     // Trims: trim the topic once the property is written.
     bool is_saving, trims;
-    struct managed_read read;
+    struct managed_lookup lookup;
     struct managed_op op;
     char text[BROKER_INDEX_SIZE];
     char final[BROKER_INDEX_SIZE];  // as `text`, for metadata_saves

@@ -11,6 +11,10 @@ static void probe(struct broker_search *search, uint64_t ordinal);
 
 enum { DAMAGED_MAX = 100 };
 
+static struct broker_search *search_of(struct managed_scan *scan) {
+    return rt_container_of(scan, struct broker_search, scan);
+}
+
 // The entry at `at` has no time, because it is damaged, or its ledger is lost or in tiered storage.
 // A later entry decides instead: the next one if only `at` is damaged, else the first one of the
 // next ledger. If that one is not in question, `at` becomes the upper bound: an entry without a
@@ -35,41 +39,55 @@ static void pass_by(struct broker_search *search, uint64_t at, rt_err err) {
 
 // Decides only about the probed entry. So the search takes the same way as one that reads each
 // entry, and has the same result if the times do not ascend.
-static bool time_suffices(struct managed_read *read, const struct managed_outline *outline) {
-    struct broker_search *search = rt_container_of(read, struct broker_search, read);
+static bool on_probe_outline(struct managed_scan *scan, const struct managed_outline *outline) {
+    struct broker_search *search = search_of(scan);
     if (outline->latest_ms < search->time_ms)
-        search->low = read->first;
+        search->low = scan->next++;
     else if (outline->earliest_ms >= search->time_ms)
-        search->high = read->first;
+        search->high = scan->next++;
     else
         return false;
     return true;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_search *search = rt_container_of(read, struct broker_search, read);
+static bool is_trimmed(const struct broker_search *search, uint64_t ordinal) {
+    return ordinal <= broker_ledger_list_first(managed_ledger_spans(search->topic->log));
+}
+
+static void on_probe_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_search *search = search_of(scan);
     struct broker_entry_facts facts;
-    uint64_t at = read->first;
-    if (!err && !read->count) return step(search);
-    bool is_trimmed = at <= broker_ledger_list_first(managed_ledger_spans(search->topic->log));
-    if (!err) err = broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
-    managed_read_fini(read);
-    if (is_trimmed || (!err && facts.publish_ms < search->time_ms))
-        search->low = at;
-    else if (!err)
-        search->high = at;
-    else if (err == RT_ENOTFOUND || err == RT_EPROTO || err == RT_ECORRUPT ||
-             err == RT_EUNSUPPORTED)
-        return pass_by(search, at, err);
+    search->unread = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
+    if (search->unread) return managed_scan_fail(scan, search->unread);
+    if (facts.publish_ms < search->time_ms || is_trimmed(search, entry->ordinal))
+        search->low = entry->ordinal;
+    else
+        search->high = entry->ordinal;
+}
+
+static bool on_probe_gap(struct managed_scan *scan, struct managed_gap gap) {
+    search_of(scan)->unread = gap.cause;
+    return false;
+}
+
+static void on_probed(struct managed_scan *scan, rt_err err) {
+    struct broker_search *search = search_of(scan);
+    if (err && is_trimmed(search, scan->next))
+        search->low = scan->next;
+    else if (search->unread)
+        return pass_by(search, scan->next, search->unread);
     else
         search->err = err;
     step(search);
 }
 
 static void probe(struct broker_search *search, uint64_t ordinal) {
-    search->read =
-        (struct managed_read){.first = ordinal, .count_max = 1, .suffices = time_suffices};
-    managed_ledger_read(search->topic->log, &search->read, on_read);
+    static const struct managed_scan_calls calls = {.on_entry = on_probe_entry,
+                                                    .on_gap = on_probe_gap,
+                                                    .on_done = on_probed,
+                                                    .on_outline = on_probe_outline};
+    search->unread = RT_OK;
+    managed_scan_once(&search->scan, search->topic->log, ordinal, 1, &calls);
 }
 
 static void finish(struct rt_task *task) {
@@ -103,68 +121,57 @@ void broker_search_time(struct broker_topic *topic, struct broker_search *search
 
 // OLDER ENTRIES, one after another
 
-enum { OLDER_COUNT = 100, OLDER_BYTES = 1 << 20 };
+enum { OLDER_COUNT = 100 };
 
-static void on_older(struct managed_read *read, rt_err err);
+static unsigned before_older_read(struct managed_scan *scan) {
+    const struct broker_search *search = search_of(scan);
+    const bool is_enough = search->enough && search->ordinal - search->from >= search->enough;
+    if (is_enough || search->topic->state != BROKER_TOPIC_READY) return 0;
+    return search->enough && search->enough < OLDER_COUNT ? (unsigned)search->enough : OLDER_COUNT;
+}
 
-static void older_finish(struct rt_task *task) {
-    struct broker_search *search = rt_container_of(task, struct broker_search, task);
+static bool on_older_outline(struct managed_scan *scan, const struct managed_outline *outline) {
+    struct broker_search *search = search_of(scan);
+    if (outline->latest_ms >= search->time_ms) return false;
+    search->ordinal = scan->next + outline->behind;
+    scan->next = search->ordinal + 1;
+    return true;
+}
+
+static void on_older_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_search *search = search_of(scan);
+    struct broker_entry_facts facts;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return;
+    if (facts.publish_ms >= search->time_ms) return managed_scan_stop(scan);
+    search->ordinal = entry->ordinal;
+}
+
+static bool on_older_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct broker_search *search = search_of(scan);
+    if (gap.cause != RT_ECORRUPT || search->damaged >= DAMAGED_MAX)
+        return gap.cause == RT_ENOTFOUND;
+    search->damaged++;
+    return true;
+}
+
+static void on_older_done(struct managed_scan *scan, rt_err err) {
+    struct broker_search *search = search_of(scan);
     struct broker_topic *topic = search->topic;
+    search->low = scan->next - 1;
+    if (err) search->err = err;
     search->done(search);
     broker_topic_drop(topic);
 }
 
-static bool older_suffices(struct managed_read *read, const struct managed_outline *outline) {
-    struct broker_search *search = rt_container_of(read, struct broker_search, read);
-    if (outline->latest_ms >= search->time_ms) return false;
-    search->ordinal = search->low = read->first + outline->behind;
-    return true;
-}
-
-static void older_step(struct broker_search *search, bool is_over) {
-    struct broker_topic *topic = search->topic;
-    bool is_enough = search->enough && search->ordinal - search->from >= search->enough;
-    if (is_over || is_enough || topic->state != BROKER_TOPIC_READY ||
-        search->low >= broker_ledger_list_last(managed_ledger_spans(topic->log))) {
-        rt_task_init(&search->task, older_finish, "broker.search");
-        rt_defer(topic->loop, &search->task);
-        return;
-    }
-    unsigned count =
-        search->enough && search->enough < OLDER_COUNT ? (unsigned)search->enough : OLDER_COUNT;
-    search->read = (struct managed_read){.first = search->low + 1,
-                                         .count_max = count,
-                                         .size_max = OLDER_BYTES,
-                                         .suffices = older_suffices};
-    managed_ledger_read(topic->log, &search->read, on_older);
-}
-
-// Returns false at an entry that is not older.
-static bool older_take(struct broker_search *search, const struct managed_read *read) {
-    for (unsigned i = 0; i < read->count; i++) {
-        struct broker_entry_facts facts;
-        rt_err err = broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts);
-        if (!err && facts.publish_ms >= search->time_ms) return false;
-        search->low = read->first + i;
-        if (!err) search->ordinal = search->low;
-    }
-    return true;
-}
-
-static void on_older(struct managed_read *read, rt_err err) {
-    struct broker_search *search = rt_container_of(read, struct broker_search, read);
-    bool is_over = !err && !older_take(search, read);
-    if (err == RT_ENOTFOUND && read->gone > search->low) {
-        search->low = read->gone;
-        err = RT_OK;
-    } else if (err == RT_ECORRUPT && search->damaged < DAMAGED_MAX) {
-        search->damaged++;
-        search->low++;
-        err = RT_OK;
-    }
-    search->err = err;
-    managed_read_fini(read);
-    older_step(search, is_over || err);
+// `is_over`: the search ends without a read.
+static void older_scan(struct broker_search *search, bool is_over) {
+    static const struct managed_scan_calls calls = {.on_entry = on_older_entry,
+                                                    .on_gap = on_older_gap,
+                                                    .on_done = on_older_done,
+                                                    .before_read = before_older_read,
+                                                    .on_outline = on_older_outline};
+    managed_scan_start(&search->scan, search->topic->log, search->low + 1,
+                       is_over ? 0 : MANAGED_SCAN_END, &calls);
 }
 
 struct page_wait {
@@ -179,7 +186,7 @@ static void on_page(struct managed_page_fetch *fetch, rt_err err) {
     const struct page_wait wait = *rt_container_of(fetch, struct page_wait, fetch);
     rt_free(rt_container_of(fetch, struct page_wait, fetch));
     wait.search->err = err;
-    if (err) return older_step(wait.search, true);
+    if (err) return older_scan(wait.search, true);
     closed_pass(wait.search, wait.avoids_store);
 }
 
@@ -190,7 +197,7 @@ static void closed_pass(struct broker_search *search, bool avoids_store) {
     const struct broker_page *page = managed_ledger_closed_before(log, search->time_ms, &closed);
     if (closed > search->ordinal) search->low = search->ordinal = closed;
     if (!page || search->low >= managed_page_end(log, page))
-        return older_step(search,
+        return older_scan(search,
                           avoids_store && managed_ledger_reads_tiered(log, search->low + 1));
     struct page_wait *wait = RT_NEW(struct page_wait);
     wait->search = search;
@@ -225,14 +232,15 @@ void broker_search_older_locally(struct broker_topic *topic, struct broker_searc
 
 // OTHER SEARCHES
 
-static void on_entry(struct managed_read *read, rt_err err) {
-    struct broker_search *search = rt_container_of(read, struct broker_search, read);
+static void on_entry(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct broker_search *search = rt_container_of(lookup, struct broker_search, lookup);
     struct broker_topic *topic = search->topic;
     struct broker_entry_facts facts;
-    if (!err) err = broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
+    const rt_err err = answer->entry
+                           ? broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts)
+                           : answer->err;
     search->time_ms = err ? 0 : facts.publish_ms;
     search->err = err;
-    managed_read_fini(read);
     search->done(search);
     broker_topic_drop(topic);
 }
@@ -240,9 +248,8 @@ static void on_entry(struct managed_read *read, rt_err err) {
 void broker_search_entry(struct broker_topic *topic, struct broker_search *search, uint64_t ordinal,
                          broker_search_done_fn *done) {
     *search = (struct broker_search){.done = done, .topic = topic, .ordinal = ordinal};
-    search->read = (struct managed_read){.first = ordinal, .count_max = 1};
     broker_topic_hold(topic);
-    managed_ledger_read(topic->log, &search->read, on_entry);
+    managed_lookup_start(&search->lookup, topic->log, ordinal, on_entry);
 }
 
 // Counts runs of unacknowledged entries as a whole.

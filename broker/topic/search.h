@@ -5,6 +5,7 @@
 
 #include "broker/storage/log/acks.h"
 #include "broker/storage/log/managed.h"
+#include "broker/storage/log/readers/scan.h"
 
 struct broker_topic;
 
@@ -18,8 +19,12 @@ struct broker_search {
     unsigned damaged;             // entries that were passed by, because they cannot be read
     broker_search_done_fn *done;  // private from here
     struct broker_topic *topic;
-    struct managed_read read;
+    union {
+        struct managed_scan scan;
+        struct managed_lookup lookup;
+    };
     struct rt_task task;
+    rt_err unread;       // why the probed entry has no time
     uint64_t time_ms;    // result of broker_search_entry
     uint64_t low, high;  // the result is above `low`, and at most `high`
     // Of broker_search_older, which uses `low` for the last entry that was looked at.

@@ -307,13 +307,15 @@ class Calls(Tree):
 
     def test_only_listed_files_read_a_log_without_the_scan(self):
         reader = "void f(void) {\n    managed_ledger_read(log, read, done);\n}\n"
-        for path in ("broker/topic/dispatch.c", "broker/storage/log/new.c", "tests/unit/new.c"):
+        for path in ("broker/topic/dispatch.c", "broker/storage/log/managed_read.c", "tests/unit/new.c"):
             self.write(path, reader)
         self.assertEqual(self.check(), (0, ""))
         self.write("broker/parts/new.c", reader)
+        self.write("broker/storage/log/new.c", reader)
         status, output = self.check()
         self.assertEqual(status, 1)
         self.assertRegex(output, "broker/parts/new.c:2.*managed_scan_start")
+        self.assertRegex(output, "broker/storage/log/new.c:2.*managed_scan_start")
 
     def test_a_file_that_no_longer_reads_leaves_the_list(self):
         self.write("broker/topic/dispatch.c", "// managed_ledger_read\n")

@@ -7,7 +7,7 @@
 #include "runtime/log.h"
 
 // RECORD_BYTES_MAX: bookies refuse larger entries, and then the log would be lost.
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20, RECORD_BYTES_MAX = 4 << 20 };
+enum { READ_COUNT = 100, RECORD_BYTES_MAX = 4 << 20 };
 
 static const char highest_property[] = "max_local_txn_id";
 
@@ -33,7 +33,6 @@ static void on_ledger_lost(struct managed_events *events, rt_err err) {
 
 // REPLAY
 
-static void replay_go_on(struct txn_log *log);
 static void log_close_next(struct txn_log *log);
 
 static void opened(struct txn_log *log, rt_err err, const char *why) {
@@ -83,52 +82,55 @@ static rt_err entry_take(struct txn_log *log, const struct managed_entry *entry)
     return err;
 }
 
-// Goes on behind an entry that is lost or damaged. Each lost entry may have given out numbers, and
-// none may be given out twice.
-static void entry_skip(struct txn_log *log, uint64_t last) {
+static struct txn_log *log_of(struct managed_scan *scan) {
+    return rt_container_of(scan, struct txn_log, scan);
+}
+
+// Returns whether to go on behind entries that are lost or damaged. Each of them may have given out
+// numbers, and none may be given out twice.
+static bool entries_skip(struct txn_log *log, uint64_t count) {
     enum { NUMBERS_PER_ENTRY = 1 << 20 };
+    if (!log->options.skips_lost) return false;
     rt_log_error("broker", "lost entries of a transaction log are passed by log=%s count=%" PRIu64,
-                 managed_ledger_name(log->ledger), last + 1 - log->next);
-    log->next_sequence += (last + 1 - log->next) * NUMBERS_PER_ENTRY;
-    log->next = last + 1;
+                 managed_ledger_name(log->ledger), count);
+    log->next_sequence += count * NUMBERS_PER_ENTRY;
+    return true;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct txn_log *log = rt_container_of(read, struct txn_log, read);
-    uint64_t gone = err == RT_ECORRUPT ? log->next : read->gone;
-    // A closed coordinator has forgotten its transactions, and would acknowledge their records.
-    if (log->closed) err = RT_ECANCELED;
-    for (unsigned i = 0; i < read->count && !err; i++) {
-        err = entry_take(log, &read->entries[i]);
-        gone = read->entries[i].ordinal;
-        if (!err) log->next = gone + 1;
-    }
-    managed_read_fini(read);
-    bool is_lost =
-        (err == RT_ENOTFOUND && gone >= log->next) || err == RT_EPROTO || err == RT_ECORRUPT;
-    if (is_lost && log->options.skips_lost) {
-        entry_skip(log, gone);
-        err = RT_OK;
-    }
-    if (err) return opened_damaged(log, log->next, err == RT_ENOTFOUND ? RT_EIO : err);
-    replay_go_on(log);
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    const rt_err err = entry_take(log_of(scan), entry);
+    const bool is_damaged = err == RT_EPROTO || err == RT_ECORRUPT;
+    if (err && !(is_damaged && entries_skip(log_of(scan), 1))) managed_scan_fail(scan, err);
 }
 
-static void read_from(struct txn_log *log, uint64_t ordinal) {
-    log->next = ordinal;
-    log->read =
-        (struct managed_read){.first = ordinal, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    managed_ledger_read(log->ledger, &log->read, on_read);
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    return gap.cause != RT_EUNSUPPORTED && entries_skip(log_of(scan), gap.last + 1 - gap.first);
 }
 
 // Reads what the cursor has not acknowledged, and in any case the last entry, because it has the
 // highest sequence number.
-static void replay_go_on(struct txn_log *log) {
-    uint64_t next = broker_acks_next_open(managed_cursor_acks(log->cursor), log->next);
-    if (log->closed) return opened(log, RT_ECANCELED, "");
-    if (log->next > log->end) return opened(log, RT_OK, "");
-    read_from(log, next < log->end ? next : log->end);
+static unsigned before_read(struct managed_scan *scan) {
+    const struct txn_log *log = log_of(scan);
+    const uint64_t next = broker_acks_next_open(managed_cursor_acks(log->cursor), scan->next);
+    if (scan->next < log->end) scan->next = next < log->end ? next : log->end;
+    return READ_COUNT;
 }
+
+// A closed coordinator has forgotten its transactions, and would acknowledge their records.
+static bool is_closed(struct managed_scan *scan) {
+    return log_of(scan)->closed != NULL;
+}
+
+static void on_replayed(struct managed_scan *scan, rt_err err) {
+    if (err) return opened_damaged(log_of(scan), scan->next, err == RT_ENOTFOUND ? RT_EIO : err);
+    opened(log_of(scan), RT_OK, "");
+}
+
+static const struct managed_scan_calls scan_calls = {.on_entry = on_entry,
+                                                     .on_gap = on_gap,
+                                                     .is_canceled = is_closed,
+                                                     .on_done = on_replayed,
+                                                     .before_read = before_read};
 
 static uint64_t stored_sequence(const struct txn_log *log) {
     struct rt_bytes text = managed_ledger_property(log->ledger, highest_property);
@@ -181,8 +183,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     log->next_sequence = stored_sequence(log);
     log->end = broker_ledger_list_last(ledgers);
     log->trimmed = broker_ledger_list_first(ledgers);
-    log->next = log->trimmed + 1;
-    replay_go_on(log);
+    managed_scan_start(&log->scan, log->ledger, log->trimmed + 1, log->end, &scan_calls);
 }
 
 static void on_ledger(struct managed_open *open, rt_err err) {

@@ -10,6 +10,7 @@
 
 #include "broker/coordinators/transactions/table.h"
 #include "broker/storage/log/cursor.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/storage/log/record_writer.h"
 
 struct txn_log;
@@ -47,14 +48,14 @@ struct txn_log {
     struct managed_events ledger_events;
     struct managed_open open;
     struct managed_cursor_open open_cursor;
-    struct managed_read read;
+    struct managed_scan scan;
     struct managed_op op;
     struct rt_arena arena;
-    uint64_t next, end;  // ordinals of the replay
-    uint64_t trimmed;    // ordinal up to which ledgers were trimmed last
-    char highest[24];    // value of the property max_local_txn_id
-    bool is_busy;        // an operation is under way
-    bool has_rolled;     // the log has a new ledger, and the highest number is not stored yet
+    uint64_t end;      // the last ordinal of the replay
+    uint64_t trimmed;  // ordinal up to which ledgers were trimmed last
+    char highest[24];  // value of the property max_local_txn_id
+    bool is_busy;      // an operation is under way
+    bool has_rolled;   // the log has a new ledger, and the highest number is not stored yet
     bool is_open, is_lost;
     struct rt_task *closed, step, losing;
     rt_err loss;

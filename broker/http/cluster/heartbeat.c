@@ -9,6 +9,7 @@
 
 #include "broker/http/topics/topic_call.h"
 #include "broker/service/reach/reach.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/types/topic_loop.h"
 #include "proto/pulsar/pulsar.h"
 
@@ -29,7 +30,7 @@ struct heartbeat {
     struct broker_wait wait;
     struct broker_topic *topic;  // held; NULL: not loaded yet
     struct managed_add add;
-    struct managed_read read;
+    struct managed_lookup lookup;
     struct rt_slice entry;
 };
 
@@ -62,12 +63,11 @@ static void on_timeout(struct rt_timer *timer) {
            "available");
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct heartbeat *beat = rt_container_of(read, struct heartbeat, read);
-    if (err) return beat_fail(beat, "read a message", rt_err_text(err));
-    bool is_same = read->count == 1 && rt_bytes_equal(rt_slice_bytes(read->entries[0].payload),
-                                                      rt_slice_bytes(beat->entry));
-    managed_read_fini(read);
+static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct heartbeat *beat = rt_container_of(lookup, struct heartbeat, lookup);
+    if (answer->err) return beat_fail(beat, "read a message", rt_err_text(answer->err));
+    bool is_same =
+        rt_bytes_equal(rt_slice_bytes(answer->entry->payload), rt_slice_bytes(beat->entry));
     if (!is_same) refuse(beat, 500, "The message that was read is not the one that was published");
     if (beat->call) admin_reply_text(beat->call, 200, "ok");
     beat_end(beat);
@@ -76,8 +76,7 @@ static void on_read(struct managed_read *read, rt_err err) {
 static void on_added(struct managed_add *add, rt_err err) {
     struct heartbeat *beat = rt_container_of(add, struct heartbeat, add);
     if (err) return beat_fail(beat, "store a message", rt_err_text(err));
-    beat->read = (struct managed_read){.first = add->ordinal, .count_max = 1};
-    managed_ledger_read(beat->topic->log, &beat->read, on_read);
+    managed_lookup_start(&beat->lookup, beat->topic->log, add->ordinal, on_read);
 }
 
 static struct rt_slice entry_make(const struct broker_topic *topic) {

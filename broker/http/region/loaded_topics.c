@@ -10,6 +10,7 @@
 #include "broker/service/definitions/definitions.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/managed_tiers.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/entry.h"
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, TIMEOUT_MS = 4000 };
@@ -26,7 +27,7 @@ struct probe {
     struct region_visit *visit;  // NULL: nothing waits for it
     struct rt_list link;
     struct broker_topic *topic;
-    struct managed_read read;
+    struct managed_scan scan;
     struct range range, later;          // `later` is read behind `range`
     uint64_t entries, bytes, messages;  // of `range`: those read, and the lost ones among them
     uint64_t tiered;                    // of `range`: entries in tiered storage, which are not read
@@ -87,9 +88,15 @@ static void age_note(struct probe *probe, uint64_t time_ms) {
         probe->loss.age_ms = now_ms - time_ms;
 }
 
-static void entry_take(struct probe *probe, const struct managed_entry *entry) {
+static struct probe *probe_of(struct managed_scan *scan) {
+    return rt_container_of(scan, struct probe, scan);
+}
+
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct probe *probe = probe_of(scan);
     struct broker_entry_facts facts;
-    probe->range.next = entry->ordinal + 1;
+    size_t *bytes_left = &probe->visit->bytes_left;
+    *bytes_left -= entry->payload.size < *bytes_left ? entry->payload.size : *bytes_left;
     probe->entries++;
     probe->bytes += entry->payload.size;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
@@ -127,8 +134,13 @@ static void probe_free(struct probe *probe) {
     broker_topic_drop(topic);
 }
 
-static void range_end(struct probe *probe) {
+// After an error, the rest of the range is estimated like any other unread part.
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct probe *probe = probe_of(scan);
     struct region_visit *visit = probe->visit;
+    (void)err;
+    if (!visit) return probe_free(probe);
+    probe->range.next = scan->next;
     rest_estimate(probe);
     if (range_advance(probe)) {
         if (probe->topic->state == BROKER_TOPIC_READY) return probe_read(probe);
@@ -139,45 +151,40 @@ static void range_end(struct probe *probe) {
     probe_free(probe);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct probe *probe = rt_container_of(read, struct probe, read);
-    struct region_visit *visit = probe->visit;
-    struct broker_topic *topic = probe->topic;
-    uint64_t bytes_before = probe->bytes;
-    for (unsigned i = 0; !err && i < read->count; i++) entry_take(probe, &read->entries[i]);
-    bool is_gone = err == RT_ENOTFOUND && read->gone >= read->first;  // sent and trimmed
-    if (is_gone) probe->range.next = read->gone + 1;
-    managed_read_fini(read);
-    if (!visit) return probe_free(probe);
-    size_t bytes = (size_t)(probe->bytes - bytes_before);
-    visit->bytes_left -= bytes < visit->bytes_left ? bytes : visit->bytes_left;
-    bool goes_on = (!err || is_gone) && topic->state == BROKER_TOPIC_READY && visit->bytes_left &&
-                   probe->entries < SAMPLE_ENTRIES && probe->bytes < SAMPLE_BYTES;
-    if (probe->range.next <= probe->range.last && goes_on) return probe_read(probe);
-    range_end(probe);
-}
-
 static void tiered_pass(struct probe *probe) {
     const struct managed_ledger *log = probe->topic->log;
-    uint64_t next = managed_ledger_next_local(log, probe->range.next);
-    if (next == probe->range.next) return;
-    uint64_t time_ms = managed_ledger_time_estimate(log, probe->range.next);
+    const uint64_t first = probe->scan.next;
+    uint64_t next = managed_ledger_next_local(log, first);
+    if (next == first) return;
+    uint64_t time_ms = managed_ledger_time_estimate(log, first);
     if (time_ms && !probe->loss.messages) age_note(probe, time_ms);
     if (next > probe->range.last) next = probe->range.last + 1;
-    probe->tiered += next - probe->range.next;
-    probe->range.next = next;
+    probe->tiered += next - first;
+    probe->scan.next = next;
+}
+
+// A sample has at least one entry, also if the loop has read all that it may.
+static unsigned before_read(struct managed_scan *scan) {
+    struct probe *probe = probe_of(scan);
+    const bool has_bytes = probe->visit->bytes_left && probe->bytes < SAMPLE_BYTES;
+    if (scan->next > probe->range.last || probe->entries >= SAMPLE_ENTRIES ||
+        (probe->entries && !has_bytes))
+        return 0;
+    tiered_pass(probe);
+    return has_bytes ? (unsigned)(SAMPLE_ENTRIES - probe->entries) : 1;
+}
+
+static bool is_canceled(struct managed_scan *scan) {
+    return !probe_of(scan)->visit || probe_of(scan)->topic->state != BROKER_TOPIC_READY;
 }
 
 static void probe_read(struct probe *probe) {
-    tiered_pass(probe);
-    if (probe->range.next > probe->range.last) return range_end(probe);
-    uint64_t count = probe->range.last - probe->range.next + 1;
-    uint64_t count_max = probe->visit->bytes_left ? SAMPLE_ENTRIES - probe->entries : 1;
-    probe->read =
-        (struct managed_read){.first = probe->range.next,
-                              .count_max = (unsigned)(count < count_max ? count : count_max),
-                              .size_max = SAMPLE_BYTES / 2};
-    managed_ledger_read(probe->topic->log, &probe->read, on_read);
+    static const struct managed_scan_calls calls = {.on_entry = on_entry,
+                                                    .is_canceled = is_canceled,
+                                                    .on_done = on_scanned,
+                                                    .before_read = before_read};
+    managed_scan_start(&probe->scan, probe->topic->log, probe->range.next, probe->range.last,
+                       &calls);
 }
 
 static uint64_t first_open(const struct broker_subscription *cursor) {

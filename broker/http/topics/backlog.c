@@ -9,6 +9,7 @@
 #include "broker/parts/queues/filters/filters.h"
 #include "broker/parts/queues/shared/queue_values.h"
 #include "broker/parts/transactions/transactions.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/place.h"
@@ -29,12 +30,12 @@ struct backlog_call {
     // Goes on with the call. `is_aborted`: a limit has ended the reading.
     void (*finish)(struct backlog_call *own, struct broker_subscription *subscription,
                    bool is_aborted);
-    struct managed_read read;
-    uint64_t next, begun_ns;  // next: an ordinal
+    struct managed_scan scan;
+    uint64_t begun_ns;
     uint64_t done;            // the mark-delete position when the read began
     uint64_t passed;          // the last entry of this read that is skipped as a whole; 0: none
     uint64_t entries, messages;
-    bool is_incomplete;
+    bool is_incomplete, is_aborted;
     uint64_t wanted;                              // messages to skip
     uint32_t undivided;                           // messages of the batch at which a skip stopped
     struct amount accepted, rejected, unmatched;  // by the filters
@@ -47,7 +48,18 @@ static struct backlog_call *own_of(struct topic_call *self) {
 
 // READING
 
-static void step(struct backlog_call *own, struct broker_subscription *subscription);
+static struct backlog_call *own_of_scan(struct managed_scan *scan) {
+    return rt_container_of(scan, struct backlog_call, scan);
+}
+
+// The subscription is looked up each time, because it may be deleted during a read.
+static struct broker_subscription *subscription_of(struct backlog_call *own) {
+    return broker_topic_subscription(own->topic.topic, admin_subscription(&own->topic.call));
+}
+
+static bool is_deleted(struct managed_scan *scan) {
+    return !subscription_of(own_of_scan(scan));
+}
 
 static void unread_refuse(struct backlog_call *own, rt_err err) {
     if (own->wanted && own->messages)
@@ -57,56 +69,70 @@ static void unread_refuse(struct backlog_call *own, rt_err err) {
     topic_refuse(&own->topic, 500, "Failed to read the backlog: %s", rt_err_text(err));
 }
 
-// Visits the entries that are still unacknowledged. The subscription is looked up again, because it
-// may have been deleted during the read.
-static void on_read(struct managed_read *read, rt_err err) {
-    struct backlog_call *own = rt_container_of(read, struct backlog_call, read);
-    struct managed_read held = *read;  // the call may end before the payloads are released
-    struct broker_subscription *subscription = NULL;
-    bool goes_on = true;
-    bool is_dropped = read->gone && managed_ledger_has_dropped(own->topic.topic->log, read->first);
-    if (err && !is_dropped)
-        unread_refuse(own, err);
-    else
-        subscription = topic_subscription(&own->topic);
-    if (subscription) {
-        const struct broker_acks *acks = broker_subscription_acks(subscription);
-        // After a reset, a skip would also take the messages in front of the read, uncounted.
-        goes_on = !own->wanted || acks->done >= own->done;
-        own->is_incomplete |= !goes_on;
-        for (unsigned i = 0; goes_on && i < held.count; i++) {
-            if (broker_acks_has(acks, held.first + i)) continue;
-            goes_on = own->visit(own, subscription, &held.entries[i]);
-            own->entries++;
-        }
-        // Once for each read, since it walks all entries that consumers hold.
-        if (own->passed) (void)broker_subscription_skip(subscription, own->passed);
-        own->passed = 0;
-        own->next = is_dropped ? held.gone + 1 : held.first + held.count;
-    }
-    managed_read_fini(&held);
-    if (subscription && goes_on)
-        step(own, subscription);
-    else if (subscription)
-        own->finish(own, subscription, own->is_incomplete);
+// After a reset, a skip would also take the messages in front of the read, uncounted.
+static bool reset_check(struct backlog_call *own) {
+    own->is_aborted |=
+        own->wanted && broker_subscription_acks(subscription_of(own))->done < own->done;
+    return !own->is_aborted;
 }
 
-static void step(struct backlog_call *own, struct broker_subscription *subscription) {
+// Visits the entries that are still unacknowledged.
+static void on_entries(struct managed_scan *scan, const struct managed_read *read) {
+    struct backlog_call *own = own_of_scan(scan);
+    struct broker_subscription *subscription = subscription_of(own);
+    bool goes_on = reset_check(own);
+    for (unsigned i = 0; goes_on && i < read->count; i++) {
+        if (broker_acks_has(broker_subscription_acks(subscription), read->first + i)) continue;
+        goes_on = own->visit(own, subscription, &read->entries[i]);
+        own->entries++;
+    }
+    // Once for each read, since it walks all entries that consumers hold.
+    if (own->passed) (void)broker_subscription_skip(subscription, own->passed);
+    own->passed = 0;
+    if (!goes_on) managed_scan_pause(scan);
+}
+
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct backlog_call *own = own_of_scan(scan);
+    if (!reset_check(own)) managed_scan_pause(scan);
+    return gap.cause == RT_ENOTFOUND &&
+           managed_ledger_has_dropped(own->topic.topic->log, gap.first);
+}
+
+static unsigned before_read(struct managed_scan *scan) {
+    struct backlog_call *own = own_of_scan(scan);
+    const struct broker_subscription *subscription = subscription_of(own);
     const struct broker_config *config = own->topic.call.site->config;
     const struct broker_topic *topic = own->topic.topic;
-    uint64_t next = broker_acks_next_open(broker_subscription_acks(subscription), own->next);
-    if (!own->begun_ns) own->begun_ns = rt_loop_now(topic->loop);
-    uint64_t took_ns = rt_loop_now(topic->loop) - own->begun_ns;
-    if (next > broker_ledger_list_last(managed_ledger_spans(topic->log)))
-        return own->finish(own, subscription, false);
-    int64_t left = config->scan_entries_max - (int64_t)own->entries;
-    if (left <= 0 || took_ns > config->scan_ms * RT_NS_PER_MS)
-        return own->finish(own, subscription, true);
-    unsigned most = subscription->is_filtered ? FILTERED_READ_COUNT : READ_COUNT;
+    scan->next = broker_acks_next_open(broker_subscription_acks(subscription), scan->next);
+    if (scan->next > broker_ledger_list_last(managed_ledger_spans(topic->log))) return 0;
+    const int64_t left = config->scan_entries_max - (int64_t)own->entries;
+    own->is_aborted =
+        left <= 0 || rt_loop_now(topic->loop) - own->begun_ns > config->scan_ms * RT_NS_PER_MS;
+    if (own->is_aborted) return 0;
+    const unsigned most = subscription->is_filtered ? FILTERED_READ_COUNT : READ_COUNT;
     own->done = broker_subscription_acks(subscription)->done;
-    own->read = (struct managed_read){
-        .first = next, .count_max = left < most ? (unsigned)left : most, .size_max = READ_SIZE};
-    managed_ledger_read(topic->log, &own->read, on_read);
+    return left < most ? (unsigned)left : most;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct backlog_call *own = own_of_scan(scan);
+    struct broker_subscription *subscription = topic_subscription(&own->topic);
+    if (!subscription) return;
+    if (err) return unread_refuse(own, err);
+    own->finish(own, subscription, own->is_aborted);
+}
+
+static void backlog_scan(struct backlog_call *own, uint64_t first) {
+    static const struct managed_scan_calls calls = {.on_gap = on_gap,
+                                                    .is_canceled = is_deleted,
+                                                    .on_done = on_scanned,
+                                                    .on_entries = on_entries,
+                                                    .before_read = before_read,
+                                                    .size_max = READ_SIZE};
+    if (!own->begun_ns) own->begun_ns = rt_loop_now(own->topic.topic->loop);
+    own->is_aborted = false;
+    managed_scan_start(&own->scan, own->topic.topic->log, first, MANAGED_SCAN_END, &calls);
 }
 
 // ANALYSING
@@ -153,17 +179,16 @@ static bool analysis_visit(struct backlog_call *own, struct broker_subscription 
 static void each_analyze(struct topic_call *self) {
     struct backlog_call *own = own_of(self);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    struct broker_subscription *subscription = topic_subscription(self);
     struct proto_ml_position from;
-    if (!subscription) return;
-    own->next = broker_ledger_list_first(spans) + 1;
+    if (!topic_subscription(self)) return;
+    uint64_t first = broker_ledger_list_first(spans) + 1;
     if (self->call.body && topic_id_read(self->call.body, &from) && from.ledger >= 0) {
         uint64_t ordinal = broker_ordinal_of(spans, from);
-        own->next = ordinal ? ordinal : broker_ordinal_upto(spans, from) + 1;
+        first = ordinal ? ordinal : broker_ordinal_upto(spans, from) + 1;
     }
     own->visit = analysis_visit;
     own->finish = analysis_finish;
-    step(own, subscription);
+    backlog_scan(own, first);
 }
 
 static void analyze(struct admin_call *call) {
@@ -231,8 +256,8 @@ static void each_from_front(struct topic_call *self) {
                             "The next messages of this subscription are in the compacted ledger, "
                             "where they cannot be skipped by number. Reset it, or skip all");
     own_of(self)->is_incomplete |= lacks_front;
-    own_of(self)->next = broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1;
-    step(own_of(self), subscription);
+    backlog_scan(own_of(self),
+                 broker_ledger_list_first(managed_ledger_spans(self->topic->log)) + 1);
 }
 
 static void get_count(struct admin_call *call) {

@@ -16,6 +16,7 @@
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/readers/backward_read.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/pulsar_form.h"
 #include "broker/topic/search.h"
 #include "proto/pulsar/metadata_fields.h"
@@ -27,7 +28,7 @@ enum { PROPERTIES_SIZE_MAX = 32 << 10, VALUE_SIZE_MAX = 16 << 10, PROPERTIES_TRI
 
 struct message_call {
     struct topic_call topic;
-    struct managed_read read;
+    struct managed_lookup lookup;
     struct managed_backward_read backward;
     struct broker_search search;
     struct broker_piece_search piece;
@@ -289,25 +290,17 @@ static void stored_reply(struct topic_call *self, const struct managed_entry *st
     rt_slice_drop(&entry.payload);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct managed_read held = *read;  // the call ends before the payload is released
-    struct topic_call *self = &rt_container_of(read, struct message_call, read)->topic;
-    if (err == RT_ENOTFOUND)
-        topic_refuse(self, 404, "Message not found");
-    else if (read->withheld)
-        topic_refuse(self, 500, "Failed to read the message: %s",
-                     managed_absence_text(read->withheld));
-    else if (err)
-        topic_refuse(self, 500, "Failed to read the message: %s", rt_err_text(err));
-    else
-        stored_reply(self, &read->entries[0]);
-    managed_read_fini(&held);
+static void on_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct topic_call *self = &rt_container_of(lookup, struct message_call, lookup)->topic;
+    if (answer->entry) return stored_reply(self, answer->entry);
+    if (answer->err == RT_ENOTFOUND) return topic_refuse(self, 404, "Message not found");
+    topic_refuse(self, 500, "Failed to read the message: %s",
+                 answer->withheld ? managed_absence_text(answer->withheld)
+                                  : rt_err_text(answer->err));
 }
 
 static void entry_read(struct topic_call *self, uint64_t ordinal) {
-    struct managed_read *read = &own_of(self)->read;
-    *read = (struct managed_read){.first = ordinal, .count_max = 1};
-    managed_ledger_read(self->topic->log, read, on_read);
+    managed_lookup_start(&own_of(self)->lookup, self->topic->log, ordinal, on_read);
 }
 
 // CHOOSING THE MESSAGE

@@ -6,6 +6,7 @@
 #include "broker/names/internal_clients.h"
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/transactions/pending_acks.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/search.h"
 #include "broker/topic/taken_range.h"
@@ -18,7 +19,7 @@ struct position_call {
     bool is_after;  // the message at the position itself counts as acknowledged, too
     int64_t batch;  // index of the message in its batch; -1: not given
     uint64_t number;
-    struct managed_read read;
+    struct managed_lookup lookup;
     struct broker_piece_search piece;
 };
 
@@ -182,33 +183,29 @@ static void each_reset_time(struct topic_call *self) {
 }
 
 // Resets into the middle of a batch. The entry was read to find out the size of the batch.
-static void on_batch(struct managed_read *read, rt_err err) {
-    struct position_call *own = rt_container_of(read, struct position_call, read);
-    struct managed_read held = *read;  // the call may end before the payload is released
+static void on_batch(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct position_call *own = rt_container_of(lookup, struct position_call, lookup);
     struct topic_call *self = &own->topic;
     struct broker_subscription *subscription = topic_cursor(self);
     struct broker_entry_facts facts = {0};
-    if (!err) err = broker_entry_facts(rt_slice_bytes(held.entries[0].payload), &facts);
-    if (subscription) {
-        const uint64_t before = broker_subscription_acks(subscription)->done;
-        uint64_t first = (uint64_t)own->batch + own->is_after;
-        subscription->is_fenced = false;
-        if (!err && facts.is_batch && first < facts.messages)
-            broker_subscription_reset_at(subscription, held.first, (uint32_t)first, facts.messages);
-        else if (!err)
-            broker_subscription_reset(subscription, own->is_after ? held.first : held.first - 1);
-        broker_taken_add(subscription, before);
-        if (err)
-            refuse_unread(self, err);
-        else
-            topic_next_when_stored(self, subscription);
-    }
-    managed_read_fini(&held);
+    if (!subscription) return;
+    const rt_err err = answer->entry
+                           ? broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts)
+                           : answer->err;
+    const uint64_t before = broker_subscription_acks(subscription)->done, ordinal = answer->ordinal;
+    uint64_t first = (uint64_t)own->batch + own->is_after;
+    subscription->is_fenced = false;
+    if (!err && facts.is_batch && first < facts.messages)
+        broker_subscription_reset_at(subscription, ordinal, (uint32_t)first, facts.messages);
+    else if (!err)
+        broker_subscription_reset(subscription, own->is_after ? ordinal : ordinal - 1);
+    broker_taken_add(subscription, before);
+    if (err) return refuse_unread(self, err);
+    topic_next_when_stored(self, subscription);
 }
 
 static void batch_read(struct position_call *own, uint64_t ordinal) {
-    own->read = (struct managed_read){.first = ordinal, .count_max = 1};
-    managed_ledger_read(own->topic.topic->log, &own->read, on_batch);
+    managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_batch);
 }
 
 // The id may be that of a producer whose batch was split.

@@ -13,6 +13,7 @@
 #include "broker/parts/queues/trace/history.h"
 #include "broker/parts/queues/trace/history_search.h"
 #include "broker/parts/queues/trace/key_search.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/storage/log/thinning.h"
 
 enum {
@@ -40,7 +41,7 @@ struct trace_call {
     bool has_found_piece;  // `id` had an index, and is now that of its piece
     struct trace_key_search key_search;
     struct broker_piece_search piece_search;
-    struct managed_read read;
+    struct managed_lookup lookup;
     struct trace_history_search history_search;
 };
 
@@ -359,24 +360,23 @@ static void entry_use(struct trace_call *own, const struct managed_entry *entry)
 static void id_find(struct trace_call *own);
 
 // The cursors know an entry that cannot be read, too.
-static void on_entry(struct managed_read *read, rt_err err) {
-    struct trace_call *own = rt_container_of(read, struct trace_call, read);
+static void on_entry(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct trace_call *own = rt_container_of(lookup, struct trace_call, lookup);
+    const rt_err err = answer->err;
     const struct broker_topic *topic = own->topic.topic;
     bool is_ready = topic->state == BROKER_TOPIC_READY;
-    if (is_ready && !err) entry_use(own, &read->entries[0]);
-    managed_read_fini(read);
+    if (is_ready && !err) entry_use(own, answer->entry);
     if (is_ready && err && !managed_ledger_kept_ordinal(topic->log, own->id.position))
         return id_find(own);
     if (err || !is_ready) error_set(own, err);
     if (is_ready && err)
         states_add(own, message_add(own, own->id.position, own->id.index, false),
-                   &(struct trace_subject){.ordinal = read->first, .index = own->id.index});
+                   &(struct trace_subject){.ordinal = answer->ordinal, .index = own->id.index});
     history_read(own);
 }
 
 static void entry_read(struct trace_call *own, uint64_t ordinal) {
-    own->read = (struct managed_read){.first = ordinal, .count_max = 1};
-    managed_ledger_read(own->topic.topic->log, &own->read, on_entry);
+    managed_lookup_start(&own->lookup, own->topic.topic->log, ordinal, on_entry);
 }
 
 static void on_piece(struct broker_piece_search *search, rt_err err) {

@@ -90,10 +90,12 @@ void broker_compaction_stream_go(struct broker_compaction_stream *self) {
 // Whether to go on behind entries that are gone for good: they were trimmed because no compaction
 // was to come when that began, or the operator permits their loss. A gap that thinning has made
 // behind the stream's first entry is not passed (compaction.c).
-static bool may_pass(const struct broker_compaction_stream *self, uint64_t gone) {
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    const struct broker_compaction_stream *self =
+        rt_container_of(scan, struct broker_compaction_stream, scan);
     const struct managed_ledger *log = self->topic->log;
-    if (!gone) return false;
-    if (!managed_ledger_has_dropped(log, gone)) return self->topic->topics->skips_lost;
+    if (gap.cause != RT_ENOTFOUND) return false;
+    if (!managed_ledger_has_dropped(log, gap.last)) return self->topic->topics->skips_lost;
     return !managed_ledger_has_gap_from(log, self->first);
 }
 
@@ -108,7 +110,6 @@ static void on_loss_passed(void *context, rt_err err, struct broker_offset_point
 
 static void loss_pass(struct broker_compaction_stream *self, uint64_t gone) {
     const struct broker_offset_point loss = {gone, self->next_offset};
-    entries_drop(self);
     self->is_reading =
         self->counts_offsets && broker_offsets_recount(self->topic, loss, on_loss_passed, self);
     if (!self->is_reading) on_loss_passed(self, RT_OK, loss);
@@ -121,7 +122,6 @@ static void on_read(struct managed_read *read, rt_err err) {
     self->has_entries = true;
     self->at = 0;
     if (self->is_cancelled) return end(self, RT_ECANCELED);
-    if (err == RT_ENOTFOUND && may_pass(self, read->gone)) return loss_pass(self, read->gone);
     if (err) return end(self, err);
     if (self->index >= 0)
         self->index += read->count;
@@ -129,6 +129,17 @@ static void on_read(struct managed_read *read, rt_err err) {
         self->ordinal = read->entries[read->count - 1].ordinal + 1;
     broker_compaction_stream_go(self);
 }
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_compaction_stream *self =
+        rt_container_of(scan, struct broker_compaction_stream, scan);
+    if (!err && !scan->read.count && !self->is_cancelled) return loss_pass(self, scan->next - 1);
+    self->read = scan->read;
+    on_read(&self->read, err);
+}
+
+static const struct managed_scan_calls scan_calls = {
+    .on_gap = on_gap, .on_done = on_scanned, .keeps_entries = true};
 
 static void finish(struct rt_task *task) {
     struct broker_compaction_stream *self =
@@ -150,10 +161,8 @@ static void next(struct broker_compaction_stream *self) {
     self->is_reading = true;
     if (self->index >= 0)
         return broker_compacted_read_at(self->former, &self->read, self->index, on_read);
-    uint64_t left = self->end - self->ordinal + 1;
-    self->read.first = self->ordinal;
-    if (left < COUNT_MAX) self->read.count_max = (unsigned)left;
-    managed_ledger_read(self->topic->log, &self->read, on_read);
+    managed_scan_once(&self->scan, self->topic->log, self->ordinal, self->end - self->ordinal + 1,
+                      &scan_calls);
 }
 
 static void retry_fire(struct rt_timer *timer) {

@@ -8,6 +8,7 @@
 #define GEMINGA_BROKER_PARTS_COMPACTION_STREAM_H
 
 #include "broker/parts/compaction/compacted_ledger.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 struct broker_compaction_stream {
@@ -26,7 +27,8 @@ struct broker_compaction_stream {
     bool is_cancelled;  // set by the owner: `ended` follows with RT_ECANCELED
     int64_t index;      // private from here: next entry of `former`
     uint64_t ordinal;   // next entry of the log
-    struct managed_read read;
+    struct managed_scan scan;
+    struct managed_read read;  // the entries that are being offered
     unsigned at;
     bool has_entries, is_reading;
     struct rt_timer retry;

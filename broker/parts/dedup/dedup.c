@@ -302,7 +302,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     operation_end(self);
 }
 
-static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+static const struct managed_scan_calls scan_calls = {
+    .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
 
 // OPENING
 

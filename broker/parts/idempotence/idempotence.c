@@ -280,7 +280,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 }
 
 static void replay_continue(struct idempotence *self) {
-    static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+    static const struct managed_scan_calls scan_calls = {
+        .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
     struct broker_topic *topic = self->part.topic;
     self->state = self->known < self->replay_end ? STATE_REPLAYING : STATE_ON;
     if (self->state == STATE_ON) {

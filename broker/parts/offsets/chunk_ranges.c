@@ -8,6 +8,7 @@
 #include "broker/parts/recovery/chunk_check.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/log_rules.h"
 #include "client/batching.h"
@@ -21,9 +22,7 @@ enum {
     // subscription does there. If the origin never returns, it waits as long as Kafka's default
     // retention.
     CONNECTED_MS = 3600000,
-    COPY_OPEN_MS = 7 * 24 * 3600000,
-    READ_COUNT_MAX = 1000,
-    READ_BYTES_MAX = 1 << 20
+    COPY_OPEN_MS = 7 * 24 * 3600000
 };
 
 struct broker_chunk_ranges {
@@ -393,30 +392,33 @@ uint64_t broker_chunk_ranges_trim(struct broker_offsets *self, uint64_t consumed
 // READING UNNOTED ENTRIES
 
 struct search {
-    struct managed_read read;
+    struct managed_scan scan;
     struct broker_offsets *offsets;
     uint64_t passed;
 };
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct search *search = rt_container_of(read, struct search, read);
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_offsets *self = rt_container_of(scan, struct search, scan)->offsets;
+    struct broker_entry_facts facts;
+    if (self->part.topic->state != BROKER_TOPIC_READY) return managed_scan_fail(scan, RT_ECLOSED);
+    self->unnoted.upto = entry->ordinal;
+    if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+        broker_chunk_ranges_note(self, broker_tied_chunk_of(&facts), entry->ordinal);
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct search *search = rt_container_of(scan, struct search, scan);
     struct broker_offsets *self = search->offsets;
     struct broker_unnoted *unnoted = &self->unnoted;
     struct broker_topic *topic = self->part.topic;
     const bool is_ready = topic->state == BROKER_TOPIC_READY;
-    for (unsigned i = 0; is_ready && !err && i < read->count; i++) {
-        struct broker_entry_facts facts;
-        unnoted->upto = read->entries[i].ordinal;
-        if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts))
-            broker_chunk_ranges_note(self, broker_tied_chunk_of(&facts), unnoted->upto);
-    }
-    if (err == RT_ENOTFOUND && read->gone >= read->first) unnoted->upto = read->gone;
-    const bool has_failed = unnoted->upto < read->first;
+    const bool has_failed = err != RT_OK;
+    if (!has_failed) unnoted->upto = scan->next - 1;
     if (is_ready && has_failed && !unnoted->has_failed)
         rt_log_warn("broker",
                     "a search for chunks failed, so old ledgers are kept topic=%s ledger=%" PRId64
                     " err=%s",
-                    topic->full, ledger_of(self, read->first), rt_err_name(err));
+                    topic->full, ledger_of(self, scan->next), rt_err_name(err));
     unnoted->has_failed = has_failed;
     if (is_ready && has_failed)
         broker_lookback_start(self, reach_of(self, search->passed), search->passed);
@@ -429,7 +431,6 @@ static void on_read(struct managed_read *read, rt_err err) {
         broker_chunk_ranges_search(self, search->passed);
         if (!unnoted->is_reading) broker_topic_trim(topic);
     }
-    managed_read_fini(read);
     rt_free(search);
     broker_topic_drop(topic);
 }
@@ -443,17 +444,15 @@ void broker_chunk_ranges_search(struct broker_offsets *self, uint64_t passed) {
         ledger_of(self, first + 1) == ledger_of(self, passed + 1))
         return;
     if (passed < unnoted->from || passed > unnoted->upto) unnoted->from = unnoted->upto = passed;
-    const uint64_t left = unnoted->last - unnoted->upto;
+    static const struct managed_scan_calls calls = {.on_entry = on_entry, .on_done = on_scanned};
     struct search *search = RT_NEW(struct search);
     *search = (struct search){
-        .read = {.first = unnoted->upto + 1,
-                 .count_max = left < READ_COUNT_MAX ? (unsigned)left : READ_COUNT_MAX,
-                 .size_max = READ_BYTES_MAX},
         .offsets = self,
         .passed = passed};
     unnoted->is_reading = true;
     broker_topic_hold(self->part.topic);
-    managed_ledger_read(self->part.topic->log, &search->read, on_read);
+    managed_scan_once(&search->scan, self->part.topic->log, unnoted->upto + 1,
+                      unnoted->last - unnoted->upto, &calls);
 }
 
 // THE TOPIC'S RECORD

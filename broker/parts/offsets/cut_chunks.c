@@ -5,8 +5,8 @@
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/chunk_ranges.h"
-#include "broker/parts/offsets/recount.h"
 #include "broker/parts/offsets/state.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/chunks.h"
 #include "runtime/log.h"
@@ -42,7 +42,10 @@ struct scan {
     rt_err err;           // of the last read
     bool uses_compacted;  // as its readers do
     bool has_answered;    // the last question
-    struct managed_read read;
+    union {
+        struct managed_scan log;
+        struct managed_read compacted;
+    };
     struct rt_timer timer;  // is armed unless it reads
 };
 
@@ -140,54 +143,61 @@ static uint64_t last_passed(const struct scan *self) {
     return passed > self->gone ? passed : self->gone;
 }
 
-static void on_read(struct managed_read *read, rt_err err);
-
-// After an error it reads one entry, so that a damaged one is passed alone.
-static void scan_read(struct scan *self) {
-    struct broker_compacted *compacted = compacted_next(self);
-    rt_timer_cancel(&self->timer);
-    self->state = SCAN_READS;
-    self->read = (struct managed_read){.count_max = self->err ? 1 : READ_COUNT_MAX,
-                                       .size_max = READ_BYTES_MAX};
-    if (compacted)
-        return broker_compacted_read_from(compacted, &self->read,
-                                          broker_position_next(self->passed), on_read);
-    self->read.first = last_passed(self) + 1;
-    managed_ledger_read(self->topic->log, &self->read, on_read);
-}
-
-static void failure_note(struct scan *self, rt_err err) {
-    const struct managed_read *read = &self->read;
-    const uint64_t lost = read->first ? broker_offsets_last_lost(self->topic, read, err) : 0;
-    if (lost && (err == RT_ENOTFOUND || read->count_max == 1)) {
-        self->gone = lost;
-        return;
-    }
-    if (!self->err)
-        rt_log_warn("broker", "reading chunks below the log start failed topic=%s err=%s",
-                    self->topic->full, rt_err_name(err));
-    self->err = err;
-    scan_rest(self, SCAN_BACKS_OFF);
-}
-
-static void on_read(struct managed_read *read, rt_err err) {
-    struct scan *self = rt_container_of(read, struct scan, read);
-    if (self->topic->state != BROKER_TOPIC_READY) {
-        managed_read_fini(read);
-        return scan_free(self);
-    }
-    if (err)
-        failure_note(self, err);
-    else
-        self->err = RT_OK;
-    for (unsigned i = 0; !err && i < read->count; i++) {
+static void entries_note(struct scan *self, const struct managed_read *read) {
+    for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++) {
         self->passed = read->entries[i].position;
         entry_note(self, &read->entries[i]);
         if (!self->seeks_ends) self->noted = self->passed;
     }
-    managed_read_fini(read);
-    if (self->state == SCAN_READS) scan_rest(self, SCAN_IDLE);
+}
+
+static void read_end(struct scan *self, rt_err err) {
+    if (self->topic->state != BROKER_TOPIC_READY) return scan_free(self);
+    if (err && !self->err)
+        rt_log_warn("broker", "reading chunks below the log start failed topic=%s err=%s",
+                    self->topic->full, rt_err_name(err));
+    self->err = err;
+    scan_rest(self, err ? SCAN_BACKS_OFF : SCAN_IDLE);
     broker_topic_wake(self->topic);
+}
+
+static void on_compacted(struct managed_read *read, rt_err err) {
+    struct scan *self = rt_container_of(read, struct scan, compacted);
+    if (!err) entries_note(self, read);
+    managed_read_fini(read);
+    read_end(self, err);
+}
+
+static void on_entries(struct managed_scan *scan, const struct managed_read *read) {
+    entries_note(rt_container_of(scan, struct scan, log), read);
+}
+
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct scan *self = rt_container_of(scan, struct scan, log);
+    const bool is_lost =
+        gap.cause == RT_ENOTFOUND || (gap.cause == RT_ECORRUPT && self->topic->topics->skips_lost);
+    if (is_lost) self->gone = gap.last;
+    return is_lost;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    read_end(rt_container_of(scan, struct scan, log), err);
+}
+
+// After an error it reads one entry, since the error may belong to a later one.
+static void scan_read(struct scan *self) {
+    static const struct managed_scan_calls calls = {
+        .on_gap = on_gap, .on_done = on_scanned, .on_entries = on_entries};
+    struct broker_compacted *compacted = compacted_next(self);
+    const unsigned count = self->err ? 1 : READ_COUNT_MAX;
+    rt_timer_cancel(&self->timer);
+    self->state = SCAN_READS;
+    if (!compacted)
+        return managed_scan_once(&self->log, self->topic->log, last_passed(self) + 1, count,
+                                 &calls);
+    self->compacted = (struct managed_read){.count_max = count, .size_max = READ_BYTES_MAX};
+    broker_compacted_read_from(compacted, &self->compacted, broker_position_next(self->passed),
+                               on_compacted);
 }
 
 // QUESTIONS

@@ -46,7 +46,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     rt_free(self);
 }
 
-static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+static const struct managed_scan_calls scan_calls = {
+    .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
 
 bool broker_offsets_recount(struct broker_topic *topic, struct broker_offset_point loss,
                             broker_recount_done_fn *done, void *context) {

@@ -7,12 +7,11 @@
 #include "broker/parts/offsets/chunk_ranges.h"
 #include "broker/parts/offsets/jumps.h"
 #include "broker/parts/offsets/leap.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
 enum {
-    READ_COUNT_MAX = 1000,
-    READ_BYTES_MAX = 1 << 20,
     // A reader that begins within counted entries reads from the start of their segment. Each
     // segment takes room in the topic's record, so their size and number have limits.
     SEGMENT_BYTES_MIN = 4 << 20,
@@ -33,7 +32,8 @@ struct broker_offset_survey {
     int64_t first_offset;  // from the stamp of the first entry
     uint64_t segment_entries_min, segment_entries, segment_bytes;
     bool follows_loss;
-    struct managed_read read;
+    struct managed_lookup probe;
+    struct managed_scan scan;
 };
 
 int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts) {
@@ -44,8 +44,8 @@ int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts) {
     return timestamp < 0 ? -1 : timestamp;
 }
 
-static struct broker_offset_survey *survey_of(struct managed_read *read) {
-    return rt_container_of(read, struct broker_offset_survey, read);
+static struct broker_offset_survey *survey_of(struct managed_scan *scan) {
+    return rt_container_of(scan, struct broker_offset_survey, scan);
 }
 
 // Whether the survey is abandoned, the topic closes, or the ledger was trimmed.
@@ -68,7 +68,6 @@ static void survey_end(struct broker_offset_survey *self, rt_err err) {
     struct broker_offsets *offsets = self->offsets;
     broker_survey_done_fn *done = self->done;
     if (!err && self->into == &self->older && !is_obsolete(self)) err = older_join(self);
-    managed_read_fini(&self->read);
     broker_segments_fini(&self->older);
     rt_free(self);
     if (done) {
@@ -76,15 +75,6 @@ static void survey_end(struct broker_offset_survey *self, rt_err err) {
         done(offsets, err);
     }
     broker_topic_drop(offsets->part.topic);
-}
-
-static void entries_read(struct broker_offset_survey *self, uint64_t first, unsigned count,
-                         managed_read_done_fn *done) {
-    if (count > self->last - first) count = (unsigned)(self->last - first + 1);
-    managed_read_fini(&self->read);
-    self->read =
-        (struct managed_read){.first = first, .count_max = count, .size_max = READ_BYTES_MAX};
-    managed_ledger_read(self->offsets->part.topic->log, &self->read, done);
 }
 
 // The next entry has a stamp with this offset, which outweighs what was assumed so far.
@@ -109,7 +99,8 @@ static bool floor_take(struct broker_offset_survey *self) {
     return true;
 }
 
-static void entry_count(struct broker_offset_survey *self, const struct managed_entry *entry) {
+static void entry_count(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_offset_survey *self = survey_of(scan);
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     bool is_decoded = !broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
@@ -138,9 +129,11 @@ static void entry_count(struct broker_offset_survey *self, const struct managed_
 }
 
 // Clients may know offsets of newer entries that are lost, so those are not given again.
-static void loss_count(struct broker_offset_survey *self, uint64_t gone) {
+static bool loss_count(struct managed_scan *scan, struct managed_gap gap) {
+    struct broker_offset_survey *self = survey_of(scan);
     struct broker_offset_point end = self->into->end;
-    if (gone > self->last) gone = self->last;
+    const uint64_t gone = gap.last;
+    if (gap.cause == RT_EUNSUPPORTED) return false;
     // A ledger that was dropped before the topic got offsets never had any.
     bool is_thinned = managed_ledger_thinned_upto(self->offsets->part.topic->log, gone) != 0;
     if (self->into != &self->older && !is_thinned) {
@@ -155,40 +148,41 @@ static void loss_count(struct broker_offset_survey *self, uint64_t gone) {
         .ledger = self->ledger, .end = end, .timestamp_bound = -1, .is_counted = true};
     broker_segments_extend(self->into, more, false);
     self->follows_loss = true;
+    return true;
 }
 
-static bool is_lost(const struct managed_read *read, rt_err err) {
-    return err == RT_ECORRUPT || (err == RT_ENOTFOUND && read->gone >= read->first);
+static bool is_canceled(struct managed_scan *scan) {
+    return is_obsolete(survey_of(scan));
 }
 
-static void on_counted(struct managed_read *read, rt_err err) {
-    struct broker_offset_survey *self = survey_of(read);
-    if (is_obsolete(self)) return survey_end(self, RT_OK);
-    if (err && !is_lost(read, err)) return survey_end(self, err);
-    if (err && read->count_max > 1) return entries_read(self, read->first, 1, on_counted);
-    if (err) loss_count(self, read->gone > read->first ? read->gone : read->first);
-    for (unsigned i = 0; !err && i < read->count; i++) entry_count(self, &read->entries[i]);
-    if (self->into->end.ordinal == self->last) return survey_end(self, RT_OK);
-    entries_read(self, self->into->end.ordinal + 1, READ_COUNT_MAX, on_counted);
+static void on_counted(struct managed_scan *scan, rt_err err) {
+    survey_end(survey_of(scan), is_canceled(scan) ? RT_OK : err);
 }
+
+static const struct managed_scan_calls scan_calls = {.on_entry = entry_count,
+                                                     .on_gap = loss_count,
+                                                     .is_canceled = is_canceled,
+                                                     .on_done = on_counted};
 
 // THE FIRST AND THE LAST ENTRY
 
-static void on_probed(struct managed_read *read, rt_err err) {
-    struct broker_offset_survey *self = survey_of(read);
+static void on_probed(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct broker_offset_survey *self = rt_container_of(lookup, struct broker_offset_survey, probe);
     const struct broker_topic *topic = self->offsets->part.topic;
     uint64_t first = self->into->end.ordinal + 1;
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     if (is_obsolete(self)) return survey_end(self, RT_OK);
-    if (err && !is_lost(read, err)) return survey_end(self, err);
-    if (err || broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts) ||
+    if (answer->outcome == MANAGED_FAILED || answer->err == RT_EUNSUPPORTED)
+        return survey_end(self, answer->err);
+    if (!answer->entry || broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts) ||
         !broker_offset_stamp_read(&facts.parts, &stamp)) {
         if (topic->state == BROKER_TOPIC_LOADING) return survey_end(self, RT_EAGAIN);
-        return entries_read(self, first, READ_COUNT_MAX, on_counted);
+        return managed_scan_start(&self->scan, topic->log, first, self->last, &scan_calls);
     }
-    if (read->first == first) self->first_offset = stamp.offset;
-    if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
+    if (answer->ordinal == first) self->first_offset = stamp.offset;
+    if (answer->ordinal < self->last)
+        return managed_lookup_start(lookup, topic->log, self->last, on_probed);
     if (stamp.follows_chunk && !managed_ledger_is_shadow(topic->log))
         broker_chunk_ranges_assume(self->offsets, first - 1, stamp.follows_copied_chunk);
     const struct broker_segment all = {
@@ -225,7 +219,7 @@ void broker_offsets_survey_newer(struct broker_offsets *self, broker_survey_done
     struct broker_offset_survey *survey = survey_new(self, first, done);
     survey->into = &self->segments;
     survey->floor = broker_leap_floor_of_ledger(self->part.topic, survey->ledger);
-    entries_read(survey, first, 1, on_probed);
+    managed_lookup_start(&survey->probe, self->part.topic->log, first, on_probed);
 }
 
 void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done_fn *done) {
@@ -234,7 +228,8 @@ void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done
     survey->into = &survey->older;
     survey->is_floating = true;
     survey->last = last;
-    entries_read(survey, survey->older.end.ordinal + 1, 1, on_probed);
+    managed_lookup_start(&survey->probe, self->part.topic->log, survey->older.end.ordinal + 1,
+                         on_probed);
 }
 
 void broker_offsets_survey_abandon(struct broker_offsets *self) {

@@ -9,7 +9,6 @@
 
 enum {
     READ_COUNT = 100,
-    READ_BYTES = 1 << 20,
     QUEUE_COUNT = 1000,  // replicationProducerQueueSize
     QUEUE_BYTES = 8 << 20,
     READ_AGAIN_MS = 100,
@@ -39,7 +38,7 @@ static void maybe_free(struct shadow_replicator *self) {
 }
 
 static void entries_drop(struct shadow_replicator *self) {
-    if (self->has_entries) managed_read_fini(&self->read);
+    if (self->has_entries) managed_read_fini(&self->scan.read);
     self->has_entries = false;
 }
 
@@ -109,28 +108,27 @@ static bool entry_send(struct shadow_replicator *self, const struct managed_entr
 
 static void go_on(struct shadow_replicator *self);
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct shadow_replicator *self = rt_container_of(read, struct shadow_replicator, read);
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct shadow_replicator *self = rt_container_of(scan, struct shadow_replicator, scan);
     self->is_reading = false;
-    self->has_entries = !err;
+    self->has_entries = scan->read.count > 0;
     self->read_at = 0;
-    if (!err) self->next = read->entries[read->count - 1].ordinal + 1;
-    if (err == RT_ENOTFOUND && read->gone >= read->first && !self->is_stale)
-        self->next = read->gone + 1;
-    else if (err && !self->is_stale)
-        rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
-    if (err) managed_read_fini(read);
+    if (!self->is_stale) self->next = scan->next;
+    if (err && !self->is_stale) rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
     if (self->is_stale) entries_drop(self);
     self->is_stale = false;
     if (self->is_closing) return maybe_free(self);
     if (!rt_timer_is_armed(&self->timer)) go_on(self);
 }
 
+static const struct managed_scan_calls scan_calls = {
+    .on_done = on_scanned, .keeps_entries = true, .is_shared = true};
+
 static void go_on(struct shadow_replicator *self) {
     uint64_t last = broker_topic_last_readable(self->topic);  // before an open transaction
     if (self->state != SHADOW_STARTED || self->is_reading || self->is_closing) return;
-    while (self->has_entries && self->read_at < self->read.count) {
-        if (!entry_send(self, &self->read.entries[self->read_at])) return;  // on_room follows
+    while (self->has_entries && self->read_at < self->scan.read.count) {
+        if (!entry_send(self, &self->scan.read.entries[self->read_at])) return;  // on_room follows
         self->read_at++;
     }
     entries_drop(self);
@@ -138,12 +136,9 @@ static void go_on(struct shadow_replicator *self) {
     if (broker_topic_lacks_memory(self->topic, self->next))
         return rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
     uint64_t left = last - self->next + 1;
-    self->read = (struct managed_read){.first = self->next,
-                                       .count_max = left < READ_COUNT ? (unsigned)left : READ_COUNT,
-                                       .size_max = READ_BYTES,
-                                       .is_shared = true};
     self->is_reading = true;
-    managed_ledger_read(self->topic->log, &self->read, on_read);
+    managed_scan_once(&self->scan, self->topic->log, self->next,
+                      left < READ_COUNT ? left : READ_COUNT, &scan_calls);
 }
 
 static void flush_run(struct rt_flush *flush) {

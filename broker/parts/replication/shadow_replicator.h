@@ -10,6 +10,7 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_SHADOW_REPLICATOR_H
 
 #include "broker/parts/replication/remote.h"
+#include "broker/storage/log/readers/scan.h"
 
 struct shadow_replicator {
     struct rt_list link;         // of the topic's replicators
@@ -29,7 +30,7 @@ struct shadow_replicator {
     struct rt_timer timer;
     struct rt_flush flush;
     uint64_t done, next;  // ordinals: the last one that was confirmed, the next to be read
-    struct managed_read read;
+    struct managed_scan scan;
     unsigned read_at;
     bool is_reading, is_stale, has_entries;
 };

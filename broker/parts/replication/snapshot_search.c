@@ -2,23 +2,12 @@
 
 #include <assert.h>
 
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20, RANGE_MAX = 100000 };
+enum { READ_COUNT = 100, RANGE_MAX = 100000 };
 
-static void on_read(struct managed_read *read, rt_err err);
+static void part_read(struct snapshot_search *self, uint64_t last);
 
-static void read_from(struct snapshot_search *self, uint64_t first) {
-    self->read = (struct managed_read){
-        .first = first, .count_max = (unsigned)(self->last - first + 1), .size_max = READ_BYTES};
-    managed_ledger_read(self->topic->log, &self->read, on_read);
-}
-
-static void part_read(struct snapshot_search *self, uint64_t last) {
-    self->last = last;
-    self->first = last - self->after > READ_COUNT ? last - READ_COUNT + 1 : self->after + 1;
-    read_from(self, self->first);
-}
-
-static void entry_check(struct snapshot_search *self, const struct managed_entry *entry) {
+static void entry_check(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct snapshot_search *self = rt_container_of(scan, struct snapshot_search, scan);
     struct broker_entry_facts facts;
     struct replication_marker marker;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || !facts.is_marker ||
@@ -29,18 +18,21 @@ static void entry_check(struct snapshot_search *self, const struct managed_entry
     self->found(self, &marker);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct snapshot_search *self = rt_container_of(read, struct snapshot_search, read);
-    uint64_t next = read->first + read->count;
-    for (unsigned i = 0; !err && i < read->count; i++) entry_check(self, &read->entries[i]);
-    managed_read_fini(read);
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct snapshot_search *self = rt_container_of(scan, struct snapshot_search, scan);
     bool goes_on = !err && self->topic->state == BROKER_TOPIC_READY;
-    if (goes_on && next <= self->last) return read_from(self, next);
     if (goes_on && !self->has_found && self->first > self->after + 1)
         return part_read(self, self->first - 1);
     self->is_running = false;
     self->ended(self);
     broker_topic_drop(self->topic);
+}
+
+static void part_read(struct snapshot_search *self, uint64_t last) {
+    static const struct managed_scan_calls calls = {
+        .on_entry = entry_check, .on_gap = managed_gap_refuse, .on_done = on_scanned};
+    self->first = last - self->after > READ_COUNT ? last - READ_COUNT + 1 : self->after + 1;
+    managed_scan_start(&self->scan, self->topic->log, self->first, last, &calls);
 }
 
 void snapshot_search_begin(struct snapshot_search *self, struct broker_topic *topic, uint64_t after,

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_SNAPSHOT_SEARCH_H
 
 #include "broker/parts/replication/markers.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 struct snapshot_search {
@@ -15,9 +16,9 @@ struct snapshot_search {
     bool is_running;
     struct broker_topic *topic;  // private from here
     uint64_t after;
-    uint64_t first, last;  // the part of the range that is being read
+    uint64_t first;  // of the part of the range that is being read
     bool has_found;
-    struct managed_read read;
+    struct managed_scan scan;
 };
 
 // Searches the ordinals above `after` and up to `last`, and holds the topic meanwhile. It gives up

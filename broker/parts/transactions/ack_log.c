@@ -78,7 +78,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 }
 
 static void replay(struct broker_ack_log *self) {
-    static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+    static const struct managed_scan_calls scan_calls = {
+        .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
     self->is_busy = true;
     managed_scan_start(&self->scan, self->log, self->next, MANAGED_SCAN_END, &scan_calls);
 }

@@ -150,7 +150,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+static const struct managed_scan_calls scan_calls = {
+    .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
 
 static void scan_reset(struct outcomes *self, uint64_t first) {
     while (self->open) txn_forget(self, self->open);

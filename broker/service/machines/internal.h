@@ -6,6 +6,7 @@
 #include "broker/service/fetch/topic_read.h"
 #include "broker/service/machines/machines.h"
 #include "broker/service/machines/partition_count.h"
+#include "broker/storage/log/readers/scan.h"
 
 struct broker_machines {
     struct broker_service *service;
@@ -70,7 +71,7 @@ struct broker_own_log {
     uint64_t base;  // the number of an entry less its ordinal
     uint64_t owned_ns;
     struct rt_list unsent;  // entries for which the managed ledger has no room yet
-    struct managed_read last_read;
+    struct managed_lookup last_entry;
     struct managed_op trimming;
     bool is_trimming;
 };

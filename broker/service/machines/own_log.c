@@ -23,7 +23,7 @@ struct append {
 };
 
 struct reading {
-    struct managed_read read;
+    struct managed_scan scan;
     struct broker_machine *machine;
     broker_own_log_read_fn *done;
     void *context;
@@ -143,34 +143,31 @@ void broker_own_log_append(struct broker_machine *machine, struct rt_bytes entry
 
 // READING
 
-static void on_read(struct managed_read *read, rt_err err);
-
-static void reading_continue(struct reading *self) {
-    self->machine->operations++;
-    self->read =
-        (struct managed_read){.first = ordinal_of(self->machine, self->first + self->found),
-                              .count_max = (unsigned)(self->count - self->found)};
-    managed_ledger_read(self->machine->topic->log, &self->read, on_read);
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct reading *self = rt_container_of(scan, struct reading, scan);
+    assert(self->found < self->count);
+    if (entry_decode(entry->payload, &self->entries[self->found]) != self->first + self->found)
+        return managed_scan_fail(scan, RT_ECORRUPT);
+    self->slices[self->found++] = rt_slice_hold(entry->payload);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct reading *self = rt_container_of(read, struct reading, read);
-    for (unsigned i = 0; !err && i < read->count; i++, self->found++) {
-        const struct rt_slice stored = read->entries[i].payload;
-        assert(self->found < self->count);
-        self->slices[self->found] = rt_slice_hold(stored);
-        if (entry_decode(stored, &self->entries[self->found]) != self->first + self->found)
-            err = RT_ECORRUPT;
-    }
-    managed_read_fini(read);
-    if (operation_end(self->machine)) {
-        if (!err && self->found < self->count) return reading_continue(self);
+static bool is_stopped(struct managed_scan *scan) {
+    return !is_running(rt_container_of(scan, struct reading, scan)->machine);
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct reading *self = rt_container_of(scan, struct reading, scan);
+    if (operation_end(self->machine))
         self->done(self->context, self->entries, err ? 0 : self->count, err);
-    }
     for (size_t i = 0; i < self->found; i++) rt_slice_drop(&self->slices[i]);
     rt_free(self->slices);
     rt_free(self);
 }
+
+static const struct managed_scan_calls scan_calls = {.on_entry = on_entry,
+                                                     .on_gap = managed_gap_refuse,
+                                                     .is_canceled = is_stopped,
+                                                     .on_done = on_scanned};
 
 void broker_own_log_read(struct broker_machine *machine, uint64_t first, size_t count,
                          broker_own_log_read_fn *done, void *context) {
@@ -183,7 +180,9 @@ void broker_own_log_read(struct broker_machine *machine, uint64_t first, size_t 
     self->first = first;
     self->count = count;
     self->slices = rt_alloc_zero(count, sizeof(*self->slices));
-    reading_continue(self);
+    machine->operations++;
+    const uint64_t ordinal = ordinal_of(machine, first);
+    managed_scan_start(&self->scan, machine->topic->log, ordinal, ordinal + count - 1, &scan_calls);
 }
 
 // TRIMMING
@@ -241,16 +240,16 @@ static void replay_begin(struct broker_machine *machine) {
     machines->kind.own_log->replay(machine->state);
 }
 
-static void on_last_read(struct managed_read *read, rt_err err) {
-    struct broker_machine *machine = rt_container_of(read, struct broker_machine, own.last_read);
+static void on_last_read(struct managed_lookup *lookup, const struct managed_answer *answer) {
+    struct broker_machine *machine = rt_container_of(lookup, struct broker_machine, own.last_entry);
     struct rt_bytes body;
-    uint64_t number = err ? 0 : entry_decode(read->entries[0].payload, &body);
-    managed_read_fini(read);
+    uint64_t number = answer->entry ? entry_decode(answer->entry->payload, &body) : 0;
     if (!operation_end(machine)) return;
-    if (err) return broker_machine_fail(machine, "The last entry of the log cannot be read");
-    if (number < read->first)
+    if (!answer->entry)
+        return broker_machine_fail(machine, "The last entry of the log cannot be read");
+    if (number < answer->ordinal)
         return broker_machine_fail(machine, "Another writer has added an entry to the log");
-    machine->own.base = number - read->first;
+    machine->own.base = number - answer->ordinal;
     replay_begin(machine);
 }
 
@@ -269,8 +268,7 @@ void broker_own_log_open(struct broker_machine *machine) {
         return broker_machine_fail(machine, "The topic has lost all its entries");
     if (!last) return replay_begin(machine);
     machine->operations++;
-    machine->own.last_read = (struct managed_read){.first = last, .count_max = 1};
-    managed_ledger_read(machine->topic->log, &machine->own.last_read, on_last_read);
+    managed_lookup_start(&machine->own.last_entry, machine->topic->log, last, on_last_read);
 }
 
 void broker_own_log_close(struct broker_machine *machine) {

@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_HALVES_HALVES_H
 
 #include "broker/parts/queues/halves/record.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 struct broker_halves;
@@ -42,9 +43,7 @@ struct broker_halves_listing {
     void (*done)(struct broker_halves_listing *listing, rt_err err);
     bool is_complete;              // result: no later entry is left
     struct broker_halves *halves;  // private from here
-    struct managed_read read;
-    struct rt_task task;
-    uint64_t next;
+    struct managed_scan scan;
     unsigned count, reads;
 };
 void broker_halves_list(struct broker_halves *self, struct broker_halves_listing *listing);

@@ -87,7 +87,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 }
 
 static void scan_start(struct replay *replay) {
-    static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+    static const struct managed_scan_calls scan_calls = {
+        .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
     const struct broker_acks *acks = managed_cursor_acks(replay->staging->cursor);
     managed_scan_start(&replay->scan, replay->staging->part.topic->log,
                        broker_acks_next_open(acks, acks->done + 1), MANAGED_SCAN_END, &scan_calls);

@@ -51,12 +51,17 @@ struct broker_halves_summary broker_halves_summary(const struct broker_halves *s
 
 // LISTING
 
-static void entry_list(struct broker_halves_listing *listing, const struct managed_entry *entry) {
+static struct broker_halves_listing *listing_of(struct managed_scan *scan) {
+    return rt_container_of(scan, struct broker_halves_listing, scan);
+}
+
+static void entry_list(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_halves_listing *listing = listing_of(scan);
     const struct broker_halves *self = listing->halves;
     struct broker_entry_facts facts;
     struct half_message message = {0};
+    if (listing->count == listing->count_max) return managed_scan_stop(scan);
     listing->after = entry->position;
-    listing->next = entry->ordinal + 1;
     if (broker_acks_has(managed_cursor_acks(self->cursor), entry->ordinal)) return;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return;
     half_message_read(&facts, &message);
@@ -68,43 +73,38 @@ static void entry_list(struct broker_halves_listing *listing, const struct manag
     listing->found(listing, message.id, &view);
 }
 
-static void on_read(struct managed_read *read, rt_err err);
-
-static void list_run(struct rt_task *task) {
-    struct broker_halves_listing *listing =
-        rt_container_of(task, struct broker_halves_listing, task);
+static unsigned before_read(struct managed_scan *scan) {
+    struct broker_halves_listing *listing = listing_of(scan);
     const struct broker_halves *self = listing->halves;
-    if (!self->is_serving) return listing->done(listing, RT_EAGAIN);
-    struct managed_ledger *log = self->part.topic->log;
-    listing->next = broker_acks_next_open(managed_cursor_acks(self->cursor), listing->next);
-    listing->is_complete = !half_table_unfinished(&self->table) ||
-                           listing->next > broker_ledger_list_last(managed_ledger_spans(log));
-    if (listing->is_complete || listing->count == listing->count_max ||
-        listing->reads++ == READS_MAX)
-        return listing->done(listing, RT_OK);
-    listing->read = (struct managed_read){
-        .first = listing->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    managed_ledger_read(log, &listing->read, on_read);
+    scan->next = broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next);
+    const bool goes_on = half_table_unfinished(&self->table) &&
+                         listing->count < listing->count_max && listing->reads++ < READS_MAX;
+    return goes_on ? READ_COUNT : 0;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_halves_listing *listing =
-        rt_container_of(read, struct broker_halves_listing, read);
-    uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
-    if (!listing->halves->is_serving) err = RT_EAGAIN;
-    for (unsigned i = 0; i < read->count && !err && listing->count < listing->count_max; i++)
-        entry_list(listing, &read->entries[i]);
-    managed_read_fini(read);
-    if (err && gone < listing->next) return listing->done(listing, err);
-    if (gone) listing->next = gone + 1;
-    list_run(&listing->task);
+static bool is_canceled(struct managed_scan *scan) {
+    return !listing_of(scan)->halves->is_serving;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_halves_listing *listing = listing_of(scan);
+    const struct broker_halves *self = listing->halves;
+    if (err) return listing->done(listing, self->is_serving ? err : RT_EAGAIN);
+    listing->is_complete = !half_table_unfinished(&self->table) ||
+                           broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next) >
+                               broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
+    listing->done(listing, RT_OK);
 }
 
 void broker_halves_list(struct broker_halves *self, struct broker_halves_listing *listing) {
-    const struct broker_topic *topic = self->part.topic;
+    static const struct managed_scan_calls calls = {.on_entry = entry_list,
+                                                    .is_canceled = is_canceled,
+                                                    .on_done = on_scanned,
+                                                    .before_read = before_read,
+                                                    .size_max = READ_BYTES};
+    struct managed_ledger *log = self->part.topic->log;
+    const uint64_t passed = broker_ordinal_upto(managed_ledger_spans(log), listing->after);
     listing->halves = self;
     listing->count = listing->reads = 0;
-    listing->next = broker_ordinal_upto(managed_ledger_spans(topic->log), listing->after) + 1;
-    rt_task_init(&listing->task, list_run, "broker.halves_list");
-    rt_defer(topic->loop, &listing->task);
+    managed_scan_start(&listing->scan, log, passed + 1, MANAGED_SCAN_END, &calls);
 }

@@ -162,7 +162,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     broker_topic_drop(index->topic);
 }
 
-static const struct managed_scan_calls scan_calls = {on_entry, on_gap, is_canceled, on_scanned};
+static const struct managed_scan_calls scan_calls = {
+    .on_entry = on_entry, .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned};
 
 // A subscription may have moved back during a pass, so only a pass that finds nothing is the last.
 static void scan_fire(struct rt_timer *timer) {

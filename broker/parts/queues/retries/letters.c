@@ -6,9 +6,10 @@
 #include "broker/parts/queues/shared/sent_back_name.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/records/partitions.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/events.h"
 
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20, MOVES_MAX = 1000, TICK_MS = 200 };
+enum { READ_COUNT = 100, MOVES_MAX = 1000, TICK_MS = 200 };
 // A call takes no further letters after CALL_S, and fails after TIMEOUT_S without a receipt.
 enum { CALL_S = 20, TIMEOUT_S = 15 };
 
@@ -23,7 +24,7 @@ struct target {
 struct walk {
     struct broker_letters_call *call;
     uint64_t next, last;  // ordinals that are left to read
-    struct managed_read read;
+    struct managed_scan scan;
     struct broker_entry_messages messages;
     struct rt_buf chunked;  // with a position: the id of that large message; empty: it is none
     struct target *targets;
@@ -226,22 +227,23 @@ static void entry_consider(struct walk *self, const struct managed_entry *entry)
 
 // THE WALK
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct walk *self = rt_container_of(read, struct walk, read);
-    self->is_reading = false;
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct walk *self = rt_container_of(scan, struct walk, scan);
+    if (self->err || self->has_stopped || entry->ordinal > self->last)
+        return managed_scan_stop(scan);
     if (!move_count(self)) self->progress_ns = rt_loop_now(self->call->topic->loop);
-    if (err == RT_ENOTFOUND && read->gone >= read->first)
-        self->next = read->gone + 1;
-    else if (err)
-        fail(self, RT_EIO, "The dead letters cannot be read");
-    for (unsigned i = 0; !err && i < read->count && !self->err && !self->has_stopped; i++) {
-        if (read->entries[i].ordinal > self->last) break;
-        self->next = read->entries[i].ordinal + 1;
-        entry_consider(self, &read->entries[i]);
-    }
-    managed_read_fini(read);
+    entry_consider(self, entry);
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct walk *self = rt_container_of(scan, struct walk, scan);
+    self->is_reading = false;
+    self->next = scan->next;
+    if (err) fail(self, RT_EIO, "The dead letters cannot be read");
     rt_flush_later(self->call->topic->loop, &self->run);
 }
+
+static const struct managed_scan_calls scan_calls = {.on_entry = on_entry, .on_done = on_scanned};
 
 static void walk_end(struct walk *self) {
     struct broker_letters_call *call = self->call;
@@ -284,9 +286,7 @@ static void walk_run(struct rt_flush *flush) {
         if (!move_count(self)) walk_end(self);
     } else if (move_count(self) + READ_COUNT <= MOVES_MAX) {
         self->is_reading = true;
-        self->read = (struct managed_read){
-            .first = self->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
-        managed_ledger_read(topic->log, &self->read, on_read);
+        managed_scan_once(&self->scan, topic->log, self->next, READ_COUNT, &scan_calls);
     }
 }
 

@@ -133,26 +133,32 @@ static void ledger_get(struct broker_side_log *self) {
 
 // REPLAY
 
-static void on_replayed(struct managed_read *read, rt_err err) {
-    struct broker_side_log *self = rt_container_of(read, struct broker_side_log, read);
-    uint64_t gone = err == RT_ENOTFOUND ? read->gone : 0;
-    if (err == RT_ECORRUPT || err == RT_EUNSUPPORTED) gone = read->first;
-    for (unsigned i = 0; !err && i < read->count && !self->is_closed; i++) {
-        const struct managed_entry *entry = &read->entries[i];
-        self->replayed = entry->ordinal;
-        self->options.record(self->options.context, entry->position,
-                             rt_slice_bytes(entry->payload));
-    }
-    managed_read_fini(read);
-    if (err && gone <= self->replayed) return step_fail(self, err, "reading its records");
-    if (err && !self->has_gaps)
+static void on_record(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_side_log *self = rt_container_of(scan, struct broker_side_log, scan);
+    if (self->is_closed) return managed_scan_stop(scan);
+    self->replayed = entry->ordinal;
+    self->options.record(self->options.context, entry->position, rt_slice_bytes(entry->payload));
+}
+
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct broker_side_log *self = rt_container_of(scan, struct broker_side_log, scan);
+    if (!self->has_gaps)
         rt_log_error("broker", "records of a side log are lost topic=%s log=%s err=%s",
-                     self->topic->full, self->key, rt_err_name(err));
-    if (err) self->replayed = gone;
-    self->has_gaps |= err != RT_OK;
+                     self->topic->full, self->key, rt_err_name(gap.cause));
+    self->replayed = gap.last;
+    self->has_gaps = true;
+    return true;
+}
+
+static void on_replayed(struct managed_scan *scan, rt_err err) {
+    struct broker_side_log *self = rt_container_of(scan, struct broker_side_log, scan);
+    if (err) return step_fail(self, err, "reading its records");
     self->retry_ms = 0;
     step_end(self);
 }
+
+static const struct managed_scan_calls scan_calls = {
+    .on_entry = on_record, .on_gap = on_gap, .on_done = on_replayed, .size_max = READ_BYTES};
 
 // Returns false if no record is left to replay.
 static bool replay_go_on(struct broker_side_log *self) {
@@ -160,9 +166,7 @@ static bool replay_go_on(struct broker_side_log *self) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->ledger);
     if (self->replayed >= broker_ledger_list_last(spans)) return false;
     self->is_busy = true;
-    self->read = (struct managed_read){
-        .first = self->replayed + 1, .count_max = READ_COUNT, .size_max = READ_BYTES};
-    managed_ledger_read(self->ledger, &self->read, on_replayed);
+    managed_scan_once(&self->scan, self->ledger, self->replayed + 1, READ_COUNT, &scan_calls);
     return true;
 }
 

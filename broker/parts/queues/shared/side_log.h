@@ -15,6 +15,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_SHARED_SIDE_LOG_H
 
 #include "broker/storage/log/managed.h"
+#include "broker/storage/log/readers/scan.h"
 
 struct broker_side_log;
 struct broker_topic;
@@ -86,7 +87,7 @@ struct broker_side_read {
     unsigned count;                       // 0: there is no such record
     broker_side_read_done_fn *done;       // private from here
     struct broker_side_log *log;
-    struct managed_read read;
+    struct managed_scan scan;
     struct rt_task task;
 };
 // The caller owns `read` and has set its first two members. `done` is called exactly once, also if

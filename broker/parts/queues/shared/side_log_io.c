@@ -134,33 +134,25 @@ static void on_not_ready(struct rt_task *task) {
     read_end(rt_container_of(task, struct broker_side_read, task), RT_EAGAIN);
 }
 
-static void read_from(struct broker_side_read *self, uint64_t first);
+static unsigned before_read(struct managed_scan *scan) {
+    const struct broker_side_read *self = rt_container_of(scan, struct broker_side_read, scan);
+    return self->log->is_ready ? self->count_max : 0;
+}
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_side_read *self = rt_container_of(read, struct broker_side_read, read);
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_side_read *self = rt_container_of(scan, struct broker_side_read, scan);
     // The callback may free `self`, or start the next read with it.
-    struct managed_read result = *read;
-    if (err == RT_ENOTFOUND && read->gone >= read->first) {
-        managed_read_fini(read);
-        return read_from(self, result.gone + 1);
-    }
-    self->records = err ? NULL : result.entries;
-    self->count = err ? 0 : result.count;
-    read_end(self, err);
+    struct managed_read result = scan->read;
+    self->records = result.entries;
+    self->count = result.count;
+    read_end(self, err || result.count || self->log->is_ready ? err : RT_EAGAIN);
     managed_read_fini(&result);
 }
 
-static void read_from(struct broker_side_read *self, uint64_t first) {
-    struct broker_side_log *log = self->log;
-    const struct broker_ledger_list *spans = broker_side_log_spans(log);
-    if (!spans || first > broker_ledger_list_last(spans)) {
-        rt_task_init(&self->task, log->is_ready ? on_nothing : on_not_ready, "broker.side_read");
-        return rt_defer(log->topic->loop, &self->task);
-    }
-    self->read =
-        (struct managed_read){.first = first, .count_max = self->count_max, .size_max = READ_BYTES};
-    managed_ledger_read(log->ledger, &self->read, on_read);
-}
+static const struct managed_scan_calls scan_calls = {.on_done = on_scanned,
+                                                     .keeps_entries = true,
+                                                     .before_read = before_read,
+                                                     .size_max = READ_BYTES};
 
 void broker_side_log_read(struct broker_side_log *log, struct broker_side_read *read,
                           broker_side_read_done_fn *done) {
@@ -171,5 +163,9 @@ void broker_side_log_read(struct broker_side_log *log, struct broker_side_read *
     read->records = NULL;
     read->count = 0;
     log->operations++;
-    read_from(read, spans ? ordinal_before(spans, read->from) + 1 : 1);
+    if (spans)
+        return managed_scan_start(&read->scan, log->ledger, ordinal_before(spans, read->from) + 1,
+                                  MANAGED_SCAN_END, &scan_calls);
+    rt_task_init(&read->task, log->is_ready ? on_nothing : on_not_ready, "broker.side_read");
+    rt_defer(log->topic->loop, &read->task);
 }

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_SHARED_SIDE_LOG_STATE_H
 
 #include "broker/parts/queues/shared/side_log.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 // The key of the topic's property is PREFIX KIND, or PREFIX KIND.SUBSCRIPTION. Its value is the
@@ -51,7 +52,7 @@ struct broker_side_log {
     struct managed_op trim;
     union {
         struct managed_open open;
-        struct managed_read read;
+        struct managed_scan scan;
         struct managed_op op;
         struct rt_task closed;
     };

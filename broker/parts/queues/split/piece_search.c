@@ -1,7 +1,7 @@
 #include "broker/parts/queues/split/piece_search.h"
 
 // SCAN_MAX: entries of other producers lie between pieces only if a feature has made them wait.
-enum { SCAN_MAX = 2 * BROKER_PIECES_MAX, READ_COUNT = 500, READ_BYTES = 1 << 20 };
+enum { SCAN_MAX = 2 * BROKER_PIECES_MAX };
 
 static void finish(struct broker_piece_search *search, enum broker_piece_result result,
                    rt_err err) {
@@ -11,14 +11,6 @@ static void finish(struct broker_piece_search *search, enum broker_piece_result 
     broker_topic_drop(topic);
 }
 
-static void on_read(struct managed_read *read, rt_err err);
-
-static void read_from(struct broker_piece_search *search, uint64_t first) {
-    search->read = (struct managed_read){
-        .first = first, .count_max = search->is_scanning ? READ_COUNT : 1, .size_max = READ_BYTES};
-    managed_ledger_read(search->topic->log, &search->read, on_read);
-}
-
 static struct broker_piece_mark mark_of(const struct managed_entry *entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(rt_slice_bytes(entry->payload), &parts))
@@ -26,49 +18,43 @@ static struct broker_piece_mark mark_of(const struct managed_entry *entry) {
     return broker_piece_mark_find(parts.metadata);
 }
 
-// Returns the ordinal of the wanted piece, or 0. `is_past`: a later piece of the batch was read.
-static uint64_t entries_examine(struct broker_piece_search *search, bool *is_past) {
-    const struct managed_read *read = &search->read;
-    for (unsigned i = 0; i < read->count && !*is_past; i++) {
-        struct broker_piece_mark mark = mark_of(&read->entries[i]);
-        if (read->entries[i].ordinal == search->ordinal) search->named = mark;
-        if (!mark.count || mark.batch != search->named.batch) continue;
-        if (mark.index == search->index) return read->entries[i].ordinal;
-        *is_past = mark.index > search->index;
-    }
-    return 0;
+// Stops at the wanted piece, or at a later piece of the batch.
+static void on_entry(struct managed_scan *scan, const struct managed_entry *entry) {
+    struct broker_piece_search *search = rt_container_of(scan, struct broker_piece_search, scan);
+    if (search->topic->state != BROKER_TOPIC_READY) return managed_scan_fail(scan, RT_ECLOSED);
+    const struct broker_piece_mark mark = mark_of(entry);
+    if (entry->ordinal == search->ordinal) search->named = mark;
+    if (!mark.count || mark.batch != search->named.batch || mark.index < search->index) return;
+    if (mark.index == search->index) search->found = entry->ordinal;
+    managed_scan_stop(scan);
 }
 
-// Returns the entry to read next, or 0. The first guess is that the pieces are consecutive.
-static uint64_t next_choose(struct broker_piece_search *search, uint64_t examined, bool is_past) {
-    uint64_t last = broker_ledger_list_last(managed_ledger_spans(search->topic->log));
-    uint64_t next = examined + 1;
-    if (search->index >= search->named.count || search->index < search->named.index) return 0;
-    if (search->is_scanning && is_past) return 0;
-    if (!search->is_scanning) {
-        uint64_t guess = search->ordinal + search->index - search->named.index;
-        if (examined == search->ordinal && guess <= last) return guess;
-        search->is_scanning = true;
-        next = search->ordinal + 1;
-    }
-    return next <= last && next - search->ordinal <= SCAN_MAX ? next : 0;
+static void on_scanned(struct managed_scan *scan, rt_err err);
+
+static void range_scan(struct broker_piece_search *search, uint64_t first, uint64_t last) {
+    static const struct managed_scan_calls calls = {
+        .on_entry = on_entry, .on_gap = managed_gap_refuse, .on_done = on_scanned};
+    managed_scan_start(&search->scan, search->topic->log, first, last, &calls);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct broker_piece_search *search = rt_container_of(read, struct broker_piece_search, read);
-    bool is_past = false;
-    uint64_t found = err ? 0 : entries_examine(search, &is_past);
-    uint64_t examined = err ? 0 : read->entries[read->count - 1].ordinal;
-    managed_read_fini(read);
-    if (!err && search->topic->state != BROKER_TOPIC_READY) err = RT_ECLOSED;
+// After the given entry, the first guess is that the pieces are consecutive.
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct broker_piece_search *search = rt_container_of(scan, struct broker_piece_search, scan);
     if (err || !search->named.count) return finish(search, BROKER_PIECE_UNSPLIT, err);
-    if (found) {
-        search->ordinal = found;
+    if (search->found) {
+        search->ordinal = search->found;
         return finish(search, BROKER_PIECE_FOUND, RT_OK);
     }
-    uint64_t next = next_choose(search, examined, is_past);
-    if (!next) return finish(search, BROKER_PIECE_ABSENT, RT_OK);
-    read_from(search, next);
+    if (search->is_scanning || search->index >= search->named.count ||
+        search->index < search->named.index)
+        return finish(search, BROKER_PIECE_ABSENT, RT_OK);
+    const uint64_t last = broker_ledger_list_last(managed_ledger_spans(search->topic->log));
+    const uint64_t guess = search->ordinal + search->index - search->named.index;
+    const uint64_t farthest = search->ordinal + SCAN_MAX;
+    search->is_scanning = search->has_guessed || guess > last;
+    search->has_guessed = true;
+    if (!search->is_scanning) return range_scan(search, guess, guess);
+    range_scan(search, search->ordinal + 1, farthest < last ? farthest : last);
 }
 
 void broker_piece_search(struct broker_topic *topic, struct broker_piece_search *search,
@@ -76,5 +62,5 @@ void broker_piece_search(struct broker_topic *topic, struct broker_piece_search 
     *search = (struct broker_piece_search){
         .ordinal = ordinal, .topic = topic, .index = index, .done = done};
     broker_topic_hold(topic);
-    read_from(search, ordinal);
+    range_scan(search, ordinal, ordinal);
 }

@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SPLIT_PIECE_SEARCH_H
 #define GEMINGA_BROKER_PARTS_QUEUES_SPLIT_PIECE_SEARCH_H
 
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/pieces.h"
 #include "broker/topic/topic.h"
 
@@ -22,8 +23,9 @@ struct broker_piece_search {
     struct broker_topic *topic;  // private from here
     uint32_t index;
     struct broker_piece_mark named;  // of the given entry
-    bool is_scanning;
-    struct managed_read read;
+    uint64_t found;                  // the ordinal of the wanted piece; 0: none yet
+    bool has_guessed, is_scanning;
+    struct managed_scan scan;
     broker_piece_search_fn *done;
 };
 

@@ -8,8 +8,6 @@
 #include "broker/topic/topic.h"
 
 enum {
-    READ_COUNT = 1000,
-    READ_BYTES = 1 << 20,
     TURN_BYTES = 4 << 20,  // of expanded batches
     // A new owner of the topic reads the entries of the last run again, so they are limited.
     RUN_BYTES = 128 << 20,
@@ -89,7 +87,12 @@ static void entry_add(struct trace_key_index *self, const struct managed_entry *
                             run->entry_count == TRACE_RUN_ENTRIES || run->entry_bytes >= RUN_BYTES;
 }
 
-static void entries_add(struct trace_key_index *self, const struct managed_read *read) {
+static struct trace_key_index *index_of_scan(struct managed_scan *scan) {
+    return rt_container_of(scan, struct trace_key_index, scan);
+}
+
+static void entries_add(struct managed_scan *scan, const struct managed_read *read) {
+    struct trace_key_index *self = index_of_scan(scan);
     struct broker_entry_messages messages = {0};
     const struct trace_key_run *run = &self->run;
     size_t bytes = 0;
@@ -104,36 +107,40 @@ static void entries_add(struct trace_key_index *self, const struct managed_read 
         bytes += messages.form == BROKER_ENTRY_SINGLE ? 0 : messages.plain_size;
     }
     broker_entry_messages_fini(&messages);
+    self->is_read_failing = false;
 }
 
 // Entries that cannot be read for good stay outside of all runs, so searches come upon them.
-static void read_use(struct trace_key_index *self, const struct managed_read *read, rt_err err) {
-    self->is_read_failing = false;
-    if (!err) {
-        entries_add(self, read);
-    } else if (err == RT_ENOTFOUND && read->gone >= self->next) {
-        self->next = read->gone + 1;
-    } else if (err == RT_ECORRUPT || err == RT_EUNSUPPORTED) {
-        self->next++;
-    } else {
-        self->is_read_failing = true;
-        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
-    }
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    index_of_scan(scan)->next = gap.last + 1;
+    index_of_scan(scan)->is_read_failing = false;
+    return true;
 }
 
 static bool is_ready(const struct trace_key_index *self) {
     return self->log && self->log->is_loaded && !self->log->is_writing;
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct trace_key_index *self = rt_container_of(read, struct trace_key_index, read);
+// The index may have taken only a part of a read, or have been switched off or begun again.
+static bool is_canceled(struct managed_scan *scan) {
+    const struct trace_key_index *self = index_of_scan(scan);
+    return !is_ready(self) || self->is_run_complete || scan->next != self->next ||
+           self->part.topic->state != BROKER_TOPIC_READY;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct trace_key_index *self = index_of_scan(scan);
     self->is_reading = false;
-    // The index may have been switched off or begun again during the read.
-    if (is_ready(self) && read->first == self->next) read_use(self, read, err);
-    managed_read_fini(read);
+    if (err && !is_canceled(scan)) {
+        self->is_read_failing = true;
+        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    }
     follow(self);
     broker_topic_drop(self->part.topic);
 }
+
+static const struct managed_scan_calls scan_calls = {
+    .on_gap = on_gap, .is_canceled = is_canceled, .on_done = on_scanned, .on_entries = entries_add};
 
 static void follow(struct trace_key_index *self) {
     struct broker_topic *topic = self->part.topic;
@@ -145,10 +152,8 @@ static void follow(struct trace_key_index *self) {
     if (self->next <= first) self->next = first + 1;
     if (self->next > broker_ledger_list_last(spans_of(self))) return;
     self->is_reading = true;
-    self->read =
-        (struct managed_read){.first = self->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
     broker_topic_hold(topic);
-    managed_ledger_read(topic->log, &self->read, on_read);
+    managed_scan_start(&self->scan, topic->log, self->next, MANAGED_SCAN_END, &scan_calls);
 }
 
 static void retry_fire(struct rt_timer *timer) {

@@ -8,6 +8,7 @@
 
 #include "broker/parts/queues/trace/chapter_log.h"
 #include "broker/parts/queues/trace/key_run.h"
+#include "broker/storage/log/readers/scan.h"
 
 struct trace_key_index {
     struct broker_part part;
@@ -19,7 +20,7 @@ struct trace_key_index {
 
     uint64_t next;  // private from here; the ordinal of the next entry to be indexed
     uint64_t run_began_ns;
-    struct managed_read read;
+    struct managed_scan scan;
     struct rt_timer retry;
     bool is_reading, is_read_failing;
     bool is_run_complete;  // it is written before another entry is added

@@ -9,8 +9,6 @@
 enum {
     LOOKUPS_MAX = 64,  // runs that are read at once
     CANDIDATES_MAX = 128,
-    READ_COUNT = 1000,
-    READ_BYTES = 1 << 20,
     TURN_BYTES = 4 << 20,  // of expanded batches
     LOAD_WAIT_MS = 10
 };
@@ -68,42 +66,41 @@ static size_t entry_examine(struct trace_key_search *self, const struct managed_
     return messages->form == BROKER_ENTRY_SINGLE ? 0 : messages->plain_size;
 }
 
-// Only an entry that is gone or damaged for good is passed by.
-static void failure_handle(struct trace_key_search *self, const struct managed_read *read,
-                           rt_err err) {
-    uint64_t last = err == RT_ECORRUPT || err == RT_EUNSUPPORTED ? read->first : read->gone;
-    if (managed_ledger_has_dropped(self->topic->log, read->first)) return;  // during the read
-    if (last < read->first)
-        self->err = err;
-    else
-        advance(self, broker_position_of(spans_of(self), last), &self->lost);
+// Entries that were dropped during the read do not count as lost.
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct trace_key_search *self = rt_container_of(scan, struct trace_key_search, scan);
+    if (self->topic->state == BROKER_TOPIC_READY &&
+        !managed_ledger_has_dropped(self->topic->log, gap.first))
+        advance(self, broker_position_of(spans_of(self), gap.last), &self->lost);
+    return true;
 }
 
-static void on_entries(struct managed_read *read, rt_err err) {
-    struct trace_key_search *self = rt_container_of(read, struct trace_key_search, read);
+static void on_entries(struct managed_scan *scan, const struct managed_read *read) {
+    struct trace_key_search *self = rt_container_of(scan, struct trace_key_search, scan);
     uint64_t *counter = self->lookup_at < self->lookup_count ? &self->indexed : &self->scanned;
     struct broker_entry_messages messages = {0};
     size_t bytes = 0;
-    if (self->topic->state != BROKER_TOPIC_READY)
-        self->err = RT_ECLOSED;
-    else if (err)
-        failure_handle(self, read, err);
-    for (unsigned i = 0; !err && !self->err && i < read->count; i++) {
+    for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++) {
         bytes += entry_examine(self, &read->entries[i], &messages);
         advance(self, read->entries[i].position, counter);
         if (self->has_enough || bytes >= TURN_BYTES) break;
     }
     broker_entry_messages_fini(&messages);
-    managed_read_fini(read);
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct trace_key_search *self = rt_container_of(scan, struct trace_key_search, scan);
+    if (self->topic->state != BROKER_TOPIC_READY)
+        self->err = RT_ECLOSED;
+    else if (err && !managed_ledger_has_dropped(self->topic->log, scan->next))
+        self->err = err;
     step(self);
 }
 
 static void entries_read(struct trace_key_search *self, uint64_t first, uint64_t count) {
-    self->read =
-        (struct managed_read){.first = first,
-                              .count_max = count < READ_COUNT ? (unsigned)count : READ_COUNT,
-                              .size_max = READ_BYTES};
-    managed_ledger_read(self->topic->log, &self->read, on_entries);
+    static const struct managed_scan_calls calls = {
+        .on_gap = on_gap, .on_done = on_scanned, .on_entries = on_entries};
+    managed_scan_once(&self->scan, self->topic->log, first, count, &calls);
 }
 
 // LOOKING UP

@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_TRACE_KEY_SEARCH_H
 #define GEMINGA_BROKER_PARTS_QUEUES_TRACE_KEY_SEARCH_H
 
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/search.h"
 
@@ -40,7 +41,7 @@ struct trace_key_search {
     uint64_t last;  // the ordinal of the topic's last entry when the search began
     struct rt_buf names;
     struct broker_search time_search;
-    struct managed_read read;
+    struct managed_scan scan;
     struct rt_timer timer;
     struct trace_lookup *lookups;
     unsigned lookup_count, lookup_at, lookups_pending;

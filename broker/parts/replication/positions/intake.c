@@ -471,7 +471,7 @@ void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_
 void intake_read_ended(struct positions *positions, rt_err err) {
     struct intake *self = positions->intake;
     if (!self || !self->wanted) return;
-    if (err && positions->origins.read.first == self->wanted) {
+    if (err && positions->origins.scan.next == self->wanted) {
         self->wanted = 0;
         if (pause_begin(self)) return;
         section_end(self);

@@ -9,7 +9,7 @@
 #include "broker/topic/pieces.h"
 #include "proto/pulsar/metadata_fields.h"
 
-enum { RUNS_MAX = 4096, READ_COUNT = 500, READ_BYTES = 1 << 20 };
+enum { RUNS_MAX = 4096, READ_COUNT = 500 };
 
 static struct origin_run *runs_of(const struct origins *self) {
     return (struct origin_run *)(void *)self->runs.data;
@@ -150,22 +150,34 @@ static void entry_take(struct origins *self, const struct managed_entry *entry) 
     origins_add(self, run, entry->ordinal, entry->position);
 }
 
-static void on_read(struct managed_read *read, rt_err err) {
-    struct origins *self = rt_container_of(read, struct origins, read);
-    struct broker_topic *topic = self->topic;
-    uint64_t gone = err == RT_ENOTFOUND ? read->gone : err == RT_ECORRUPT ? read->first : 0;
-    bool is_ready = topic->state == BROKER_TOPIC_READY;
-    self->is_reading = false;
-    self->counted = !err || gone >= read->first ? read->first : 0;
+static void on_entries(struct managed_scan *scan, const struct managed_read *read) {
+    struct origins *self = rt_container_of(scan, struct origins, scan);
+    self->counted = read->first;
     self->messages = 0;
-    for (unsigned i = 0; is_ready && !err && i < read->count; i++)
+    for (unsigned i = 0; self->topic->state == BROKER_TOPIC_READY && i < read->count; i++)
         entry_take(self, &read->entries[i]);
-    if (gone >= read->first)
-        run_add(self, (struct origin_run){read->first, gone, .kind = ORIGIN_UNKNOWN});
-    managed_read_fini(read);
-    if (is_ready) self->ended(self, self->counted ? RT_OK : err);
+}
+
+static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
+    struct origins *self = rt_container_of(scan, struct origins, scan);
+    if (gap.cause == RT_EUNSUPPORTED) return false;
+    self->counted = gap.first;
+    self->messages = 0;
+    run_add(self, (struct origin_run){gap.first, gap.last, .kind = ORIGIN_UNKNOWN});
+    return true;
+}
+
+static void on_scanned(struct managed_scan *scan, rt_err err) {
+    struct origins *self = rt_container_of(scan, struct origins, scan);
+    struct broker_topic *topic = self->topic;
+    self->is_reading = false;
+    if (err) self->counted = self->messages = 0;
+    if (topic->state == BROKER_TOPIC_READY) self->ended(self, err);
     broker_topic_drop(topic);
 }
+
+static const struct managed_scan_calls scan_calls = {
+    .on_gap = on_gap, .on_done = on_scanned, .on_entries = on_entries};
 
 void origins_read(struct origins *self, uint64_t ordinal) {
     if (self->is_reading) return;
@@ -175,10 +187,7 @@ void origins_read(struct origins *self, uint64_t ordinal) {
                        : broker_ledger_list_last(managed_ledger_spans(self->topic->log)) + 1;
     uint64_t count = end > ordinal ? end - ordinal : 1;
     self->is_reading = true;
-    self->read =
-        (struct managed_read){.first = ordinal,
-                              .count_max = count < READ_COUNT ? (unsigned)count : READ_COUNT,
-                              .size_max = READ_BYTES};
     broker_topic_hold(self->topic);
-    managed_ledger_read(self->topic->log, &self->read, on_read);
+    managed_scan_once(&self->scan, self->topic->log, ordinal,
+                      count < READ_COUNT ? count : READ_COUNT, &scan_calls);
 }

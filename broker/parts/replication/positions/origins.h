@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_ORIGINS_H
 
 #include "broker/parts/replication/positions/report.h"
+#include "broker/storage/log/readers/scan.h"
 #include "broker/topic/topic.h"
 
 enum origin_kind {
@@ -37,7 +38,7 @@ struct origins {
     struct rt_bytes *clusters;
     size_t cluster_count;
     struct rt_arena names;
-    struct managed_read read;
+    struct managed_scan scan;
 };
 
 // Returns a run with the origin of one entry, and without ordinals.
@@ -50,7 +51,7 @@ bool origins_find(struct origins *self, uint64_t ordinal, struct origin_run *run
 // Reads the entry, and following ones that are not known. Does nothing while another read is under
 // way. It holds the topic.
 void origins_read(struct origins *self, uint64_t ordinal);
-void origins_sweep(struct origins *self);   // forgets what was not used since the last call
+void origins_sweep(struct origins *self);  // forgets what was not used since the last call
 void origins_fini(struct origins *self);
 
 #endif

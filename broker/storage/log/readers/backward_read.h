@@ -5,9 +5,9 @@
 #ifndef GEMINGA_BROKER_STORAGE_LOG_READERS_BACKWARD_READ_H
 #define GEMINGA_BROKER_STORAGE_LOG_READERS_BACKWARD_READ_H
 
-#include "broker/storage/log/managed.h"
+#include "broker/storage/log/readers/scan.h"
 
-enum { MANAGED_BACKWARD_COUNT_MAX = 256, MANAGED_BACKWARD_BYTES_MAX = 1 << 20 };
+enum { MANAGED_BACKWARD_COUNT_MAX = 256 };
 
 struct managed_backward_read;
 // `entry` is NULL after an error, which is that of a read of this entry alone. It is valid until
@@ -17,40 +17,39 @@ typedef void managed_backward_done_fn(struct managed_backward_read *self,
 // Zero is ready for use.
 struct managed_backward_read {
     uint64_t ordinal;          // that was asked for
-    struct managed_read read;  // private from here
+    struct managed_scan scan;  // private from here
     struct managed_ledger *log;
     managed_backward_done_fn *done;
 };
 
 static inline void managed_backward_read_fini(struct managed_backward_read *self) {
-    managed_read_fini(&self->read);
+    managed_read_fini(&self->scan.read);
 }
 
 static inline const struct managed_entry *managed_backward_held(
     const struct managed_backward_read *self) {
-    const struct managed_read *read = &self->read;
+    const struct managed_read *read = &self->scan.read;
     const bool is_held = self->ordinal >= read->first && self->ordinal - read->first < read->count;
     return is_held ? &read->entries[self->ordinal - read->first] : NULL;
 }
 
-static inline void managed_backward_on_read(struct managed_read *read, rt_err err);
+static inline void managed_backward_on_read(struct managed_scan *scan, rt_err err);
 
 // Reads up to `count` entries of one ledger that end with the wanted one.
 static inline void managed_backward_fetch(struct managed_backward_read *self, unsigned count) {
     const int64_t before = broker_position_of(managed_ledger_spans(self->log), self->ordinal).entry;
     if (count > MANAGED_BACKWARD_COUNT_MAX) count = MANAGED_BACKWARD_COUNT_MAX;
     if (count > before) count = before > 0 ? (unsigned)before + 1 : 1;
-    managed_read_fini(&self->read);
-    self->read = (struct managed_read){.first = self->ordinal - (count - 1),
-                                       .count_max = count,
-                                       .size_max = MANAGED_BACKWARD_BYTES_MAX};
-    managed_ledger_read(self->log, &self->read, managed_backward_on_read);
+    managed_read_fini(&self->scan.read);
+    static const struct managed_scan_calls calls = {
+        .on_gap = managed_gap_refuse, .on_done = managed_backward_on_read, .keeps_entries = true};
+    managed_scan_once(&self->scan, self->log, self->ordinal - (count - 1), count, &calls);
 }
 
 // A read that has ended early or has failed is repeated with fewer entries.
-static inline void managed_backward_on_read(struct managed_read *read, rt_err err) {
-    struct managed_backward_read *self = rt_container_of(read, struct managed_backward_read, read);
-    if (err) managed_read_fini(read);
+static inline void managed_backward_on_read(struct managed_scan *scan, rt_err err) {
+    struct managed_backward_read *self = rt_container_of(scan, struct managed_backward_read, scan);
+    const struct managed_read *read = &scan->read;
     const struct managed_entry *entry = managed_backward_held(self);
     if (entry || read->first == self->ordinal) return self->done(self, entry, err);
     managed_backward_fetch(self, read->count ? read->count : 1);
@@ -65,7 +64,7 @@ static inline void managed_backward_read(struct managed_ledger *log,
     self->done = done;
     const struct managed_entry *entry = managed_backward_held(self);
     if (entry) return done(self, entry, RT_OK);
-    managed_backward_fetch(self, self->read.count ? 2 * self->read.count : 1);
+    managed_backward_fetch(self, self->scan.read.count ? 2 * self->scan.read.count : 1);
 }
 
 #endif

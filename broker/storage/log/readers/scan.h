@@ -1,5 +1,5 @@
-// Reads a range of a log in order, and calls back for each entry and each gap. The scan chooses the
-// size of its reads, and other work of the loop runs between two of them.
+// Reads a range of a log in order, and calls back for each entry and each gap. Other work of the
+// loop runs between two reads. A lookup reads a single entry.
 //
 // A gap is a run of entries that no later read would return. Any other failure, such as a store
 // that cannot be reached, says nothing about the entries: it ends the scan with an error.
@@ -33,18 +33,36 @@ struct managed_scan_calls {
     bool (*is_canceled)(struct managed_scan *scan);
     // Runs once, after managed_scan_start has returned. It may free the scan or start it again.
     void (*on_done)(struct managed_scan *scan, rt_err err);
+
+    // The other members are optional.
+
+    // In place of `on_entry`: gets all entries of a read. `next` is already behind them.
+    void (*on_entries)(struct managed_scan *scan, const struct managed_read *read);
+    // In place of `on_entry`: the scan ends at the first read that has entries, and leaves them in
+    // `scan.read`. The caller releases them with managed_read_fini before it starts the scan again.
+    bool keeps_entries;
+    // Returns the most entries that the next read may have, or 0 to end the scan with RT_OK. It may
+    // raise `next`, and may be asked again without a read. NULL: 1,000 entries.
+    unsigned (*before_read)(struct managed_scan *scan);
+    // Sees what an index says about the entries around `next`, before they are fetched. Returns
+    // true if it has raised `next`, so that they are not needed.
+    bool (*on_outline)(struct managed_scan *scan, const struct managed_outline *outline);
+    size_t size_max;  // bytes of a read beyond its first entry; 0: 1 MiB
+    bool is_shared;   // as in struct managed_read
 };
 
 struct managed_scan {
     // The first ordinal that has not been taken: start there to resume after a pause or an error.
     // `on_entry` and `on_gap` may raise it to skip entries.
     uint64_t next;
-    rt_err withheld;  // with RT_EUNREACHABLE: as in struct managed_read
-    uint64_t last;    // private from here
+    rt_err withheld;           // with RT_EUNREACHABLE: as in struct managed_read
+    struct managed_read read;  // with `keeps_entries`: `entries` and `count` are results
+    uint64_t last;             // private from here
     struct managed_ledger *log;
     const struct managed_scan_calls *calls;
     bool reads_one, is_paused, is_stopped;
-    struct managed_read read;
+    unsigned count_max;
+    rt_err err;
     struct rt_task task;
 };
 
@@ -52,9 +70,47 @@ struct managed_scan {
 // entries that have not been written, the scan ends in front of them with RT_ENOTFOUND.
 void managed_scan_start(struct managed_scan *scan, struct managed_ledger *log, uint64_t first,
                         uint64_t last, const struct managed_scan_calls *calls);
+// Scans one read of at most `count` entries (and at most 1,000) from `first` on, or the whole gap
+// that begins there. For callers that decide in `on_done` what to read next.
+void managed_scan_once(struct managed_scan *scan, struct managed_ledger *log, uint64_t first,
+                       uint64_t count, const struct managed_scan_calls *calls);
 // Ends the scan early, with RT_OK, after the entries or the gap of the current read.
 void managed_scan_pause(struct managed_scan *scan);
 // For `on_entry`: ends the scan with RT_OK in front of this entry.
 void managed_scan_stop(struct managed_scan *scan);
+// For `on_entry`: ends the scan with this error in front of this entry.
+void managed_scan_fail(struct managed_scan *scan, rt_err err);
+// An `on_gap` for scans that need every entry.
+bool managed_gap_refuse(struct managed_scan *scan, struct managed_gap gap);
+
+// A SINGLE ENTRY
+
+enum managed_outcome {
+    MANAGED_FOUND,
+    MANAGED_GONE,     // in a gap with the cause RT_ENOTFOUND
+    MANAGED_DAMAGED,  // in a gap with another cause
+    MANAGED_FAILED    // not written yet, or the read has failed: the entry may be read again
+};
+
+struct managed_answer {
+    enum managed_outcome outcome;
+    uint64_t ordinal;
+    const struct managed_entry *entry;  // NULL unless it was found
+    rt_err err;                         // the cause of the gap, or the failure
+    rt_err withheld;                    // with RT_EUNREACHABLE: as in struct managed_read
+};
+
+struct managed_lookup;
+// The answer and its entry are borrowed for the call, which may free the lookup or start it again.
+typedef void managed_lookup_done_fn(struct managed_lookup *lookup,
+                                    const struct managed_answer *answer);
+struct managed_lookup {
+    struct managed_read read;  // private from here
+    managed_lookup_done_fn *done;
+};
+
+// `done` runs once, after this call has returned.
+void managed_lookup_start(struct managed_lookup *lookup, struct managed_ledger *log,
+                          uint64_t ordinal, managed_lookup_done_fn *done);
 
 #endif
