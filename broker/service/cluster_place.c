@@ -6,13 +6,13 @@
 #include "broker/storage/offload/custody.h"
 #include "broker/topic/topic.h"
 
-enum { CUSTODY_RETRY_MS = 50 };
-
 struct place_search {
     struct broker_place_query *query;  // NULL: abandoned
     struct broker_service *service;
     struct broker_namespace_wait wait;
     struct rt_timer step;
+    struct offload_custody_watch custody;  // linked while the search waits for the custody
+    struct broker_service_hook hook;       // likewise
     char space[];
 };
 
@@ -58,13 +58,30 @@ static void on_read(struct broker_namespace_wait *wait, const struct broker_name
     search_end(self, err);
 }
 
+static void custody_wait_end(struct place_search *self) {
+    if (!rt_list_is_linked(&self->custody.link)) return;
+    rt_list_remove(&self->custody.link);
+    broker_service_hook_remove(&self->hook);
+    rt_timer_after(&self->step, 0);
+}
+
+static void on_custody(struct offload_custody_watch *watch) {
+    custody_wait_end(rt_container_of(watch, struct place_search, custody));
+}
+
+static void on_service_close(struct broker_service_hook *hook) {
+    custody_wait_end(rt_container_of(hook, struct place_search, hook));
+}
+
 static void on_step(struct rt_timer *timer) {
     struct place_search *self = rt_container_of(timer, struct place_search, step);
     if (!self->query || broker_service_is_stopping(self->service))
         return search_end(self, RT_ECANCELED);
     struct broker_topics *topics = self->service->topics;
-    if (offload_custody_state(topics->storage->offload) == OFFLOAD_CUSTODY_UNREAD)
-        return rt_timer_after(timer, CUSTODY_RETRY_MS * RT_NS_PER_MS);
+    if (offload_custody_state(topics->storage->offload) == OFFLOAD_CUSTODY_UNREAD) {
+        offload_custody_watch(topics->storage->offload, &self->custody);
+        return broker_service_hook_add(self->service, &self->hook);
+    }
     const struct rt_bytes space = rt_bytes_of(self->space), tenant = broker_tenant_of(space);
     broker_namespace_get(&topics->spaces, tenant, rt_bytes_skip(space, tenant.size + 1),
                          &self->wait);
@@ -81,6 +98,9 @@ void broker_place_query_start(struct broker_place_query *query, struct broker_se
     self->query = query;
     self->service = service;
     self->wait.done = on_read;
+    self->custody.changed = on_custody;
+    rt_list_init(&self->custody.link);
+    self->hook.close = on_service_close;
     memcpy(self->space, space, size);
     broker_service_ref(service);
     rt_timer_init(&self->step, service->loop, on_step, "service.place");
@@ -88,7 +108,9 @@ void broker_place_query_start(struct broker_place_query *query, struct broker_se
 }
 
 void broker_place_query_abandon(struct broker_place_query *query) {
-    if (query->search) query->search->query = NULL;
+    if (!query->search) return;
+    custody_wait_end(query->search);
+    query->search->query = NULL;
     query->search = NULL;
 }
 

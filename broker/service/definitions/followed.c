@@ -1,6 +1,6 @@
 #include "broker/service/definitions/followed.h"
 
-enum { RETRY_MS = 1000, ENDING_MS = 100 };
+enum { RETRY_MS = 1000 };
 
 struct followed {
     struct broker_service *service;
@@ -36,13 +36,13 @@ static void on_probed(struct meta_record_op *op, rt_err err) {
                      on_read);
 }
 
-// While the metadata session is being replaced, the watch cannot be cancelled.
+// While the metadata session is being replaced, the watch cannot be cancelled. It fires when the
+// session ends, which runs this again.
 static void followed_free(struct followed *self) {
     struct broker_service *service = self->service;
     const struct rt_list *registrations = &self->watch.registrations;
     meta_records_unwatch(records_of(self), &self->watch);
-    if (registrations->next && !rt_list_is_empty(registrations))
-        return rt_timer_after(&self->timer, ENDING_MS * RT_NS_PER_MS);
+    if (registrations->next && !rt_list_is_empty(registrations)) return;
     rt_free(self->path);
     rt_free(self);
     broker_service_unref(service);

@@ -8,7 +8,7 @@
 #include "broker/service/documents/snapshot.h"
 #include "broker/service/manage/table_edits.h"
 
-enum { RETRY_MS = 1000, SESSION_END_MS = 100, DISCARDS_MAX = 10 };
+enum { RETRY_MS = 1000, DISCARDS_MAX = 10 };
 
 struct document_follower {
     struct broker_service *service;
@@ -163,7 +163,8 @@ static void read_begin(struct document_follower *self) {
 
 // THE LIFE OF A FOLLOWER. Only its step calls watches and frees it.
 
-// While the session with the metadata service is being replaced, `change` cannot be cancelled.
+// While the session with the metadata service is being replaced, `change` cannot be cancelled. It
+// fires when the session ends, which runs this again.
 static void follower_end(struct document_follower *self) {
     struct broker_service *service = self->service;
     const struct rt_list *registrations = &self->change.registrations;
@@ -171,8 +172,7 @@ static void follower_end(struct document_follower *self) {
     broker_tables_unwatch(&self->tables);
     if (self->draft) return meta_record_cancel(&self->op);
     meta_records_unwatch(broker_service_records(service), &self->change);
-    if (registrations->next && !rt_list_is_empty(registrations))
-        return rt_timer_after(&self->step, SESSION_END_MS * RT_NS_PER_MS);
+    if (registrations->next && !rt_list_is_empty(registrations)) return;
     rt_list_splice(&self->waiting, &self->served);
     while (!rt_list_is_empty(&self->waiting))
         broker_document_watch_end(

@@ -15,7 +15,7 @@
 #include "broker/service/identity/asking.h"
 #include "broker/topic/topic.h"
 
-enum { RETRY_MS = 1000, SESSION_MS = 100 };
+enum { RETRY_MS = 1000 };
 // The pause between two sweeps keeps a stream of changes from holding a loop with many grants.
 enum { REST_NS_PER_GRANT = 2000, REST_NS_MAX = 500 * 1000 * 1000 };
 enum { PERMITS_MAX = 1000, PAUSE_MS = 200 };  // for the sources of shadows, in one sweep
@@ -32,7 +32,6 @@ struct broker_grant_watch {
     json_t *tenant, *space;  // as they were read last; NULL: there is no such record
     bool is_known;           // the records are unchanged since
     bool is_reading, reads_again;
-    bool is_armed;          // `change` may be registered with the session
     struct rt_list grants;  // struct broker_grant_entry
     char name[];            // "tenant/namespace"
 };
@@ -247,12 +246,12 @@ static void changes_end(struct broker_service *service) {
 // READING
 
 // While the session with the metadata service is being replaced, the old one still refers to
-// `change`, until it has reported its end.
+// `change`, until it has reported its end to on_change.
 static void watch_free(struct broker_grant_watch *watch) {
     struct broker_service *service = watch->service;
-    struct meta_client *meta = service->topics->storage->access.meta;
-    if (!meta && watch->is_armed) return rt_timer_after(&watch->again, SESSION_MS * RT_NS_PER_MS);
+    const struct rt_list *registrations = &watch->change.registrations;
     meta_records_unwatch(broker_service_records(service), &watch->change);
+    if (registrations->next && !rt_list_is_empty(registrations)) return;
     rt_timer_cancel(&watch->again);
     broker_service_hook_remove(&watch->hook);
     HASH_DEL(service->grant_watches, watch);
@@ -311,7 +310,7 @@ static void records_read(struct rt_timer *again) {
     struct broker_grant_watch *watch = rt_container_of(again, struct broker_grant_watch, again);
     if (watch->service->is_closing) return watch_free(watch);
     rt_timer_cancel(again);
-    watch->is_reading = watch->is_armed = true;
+    watch->is_reading = true;
     watch->reads_again = watch->is_known = false;
     rt_arena_clear(&watch->arena);
     record_read(watch, tenant_of(watch), on_tenant);
@@ -320,7 +319,7 @@ static void records_read(struct rt_timer *again) {
 // Also called when the session ends: changes may have been missed.
 static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
     struct broker_grant_watch *watch = rt_container_of(change, struct broker_grant_watch, change);
-    if (event->type == PROTO_ZK_EVENT_NONE) watch->is_armed = false;
+    (void)event;
     watch->is_known = false;
     watch->reads_again = watch->is_reading;
     if (!watch->is_reading) rt_timer_after(&watch->again, 0);
