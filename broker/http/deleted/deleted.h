@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_HTTP_DELETED_DELETED_H
 
 #include "broker/auth/decision.h"
+#include "broker/auth/origins_wait.h"
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/call.h"
 #include "broker/parts/upkeep/purge.h"
@@ -66,6 +67,8 @@ struct deleted_call {
     struct broker_schema_op schema;
     struct broker_remote_call remote;
     struct rt_timer pause;
+    struct broker_origins_wait origins_wait;
+    uint64_t origins_end_ns;
 };
 
 static inline struct deleted_call *deleted_call_of(struct admin_call *call) {

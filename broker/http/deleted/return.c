@@ -11,7 +11,7 @@
 #include "broker/storage/log/pages/walk.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
-enum { ORIGINS_PAUSE_MS = 10, ORIGINS_TRIES = 2000, GROUP_PAUSE_MS = 250, GROUP_TRIES = 40 };
+enum { GROUP_PAUSE_MS = 250, GROUP_TRIES = 40 };
 enum { CLOCK_MARGIN_MS = 5000 };  // between a coordinator and the owner of a topic
 
 static const struct managed_context *context_of(const struct deleted_call *self) {
@@ -398,12 +398,13 @@ static bool origins_note(struct deleted_call *self, const struct broker_auth *au
            broker_origin_note(auth, self->former.full, self->target.full, false);
 }
 
-static void origins_await(struct rt_timer *timer) {
-    struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
+static void origins_await(struct broker_origins_wait *wait) {
+    struct deleted_call *self = rt_container_of(wait, struct deleted_call, origins_wait);
     const struct broker_auth *auth = broker_topics_auth(self->call.site->topics);
     if (!goes_on(self, RT_OK)) return;
     if (!auth || origins_note(self, auth)) return schema_next(self);
-    if (++self->tries < ORIGINS_TRIES) return pause_begin(self, origins_await, ORIGINS_PAUSE_MS);
+    if (rt_loop_now(self->call.site->topics->loop) < self->origins_end_ns)
+        return broker_origins_await(auth, wait, origins_await);
     admin_refuse(&self->call, 503,
                  "The origins of the topic were not stored; see the broker's log");
 }
@@ -413,7 +414,10 @@ static void origins_await(struct rt_timer *timer) {
 
 static void on_name_held(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);
-    if (goes_on(self, self->release.path.size ? RT_OK : RT_ENOTFOUND)) origins_await(&self->pause);
+    self->origins_end_ns =
+        rt_loop_now(self->call.site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
+    if (goes_on(self, self->release.path.size ? RT_OK : RT_ENOTFOUND))
+        origins_await(&self->origins_wait);
 }
 
 static void on_claimed(struct admin_call *call, rt_err err) {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "broker/auth/origin_notes.h"
+#include "broker/auth/origins_wait.h"
 #include "broker/backup/renumber.h"
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/catalog/topic_policies/migration.h"
@@ -27,7 +28,7 @@
 #include "proto/pulsar/schema_records.h"
 #include "runtime/text/base64.h"
 
-enum { ORIGINS_WAIT_MS = 10, ORIGINS_WAITS_MAX = 2000, OFFER_PAUSE_MS = 200, OFFERS_MAX = 10 };
+enum { OFFER_PAUSE_MS = 200, OFFERS_MAX = 10 };
 
 struct claim_call {
     struct admin_call call;
@@ -38,8 +39,8 @@ struct claim_call {
     struct rt_bytes data;
     struct meta_record_op change;
     struct topic_policies_change policies;
-    struct rt_timer origins_wait;
-    unsigned origins_waits;
+    struct broker_origins_wait origins_wait;
+    uint64_t origins_end_ns;
 };
 
 static struct claim_call *claim_of(struct admin_call *call) {
@@ -121,22 +122,23 @@ static void answer(struct claim_call *self, const char *state, const char *mark)
 }
 
 // The backup does not say whose dead letters a topic has. That is stored before it has entries.
-static void origins_await(struct rt_timer *timer) {
-    struct claim_call *self = rt_container_of(timer, struct claim_call, origins_wait);
+static void origins_await(struct broker_origins_wait *wait) {
+    struct claim_call *self = rt_container_of(wait, struct claim_call, origins_wait);
     struct admin_call *call = &self->call;
     const struct broker_auth *auth = broker_topics_auth(call->site->topics);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
     if (!auth || broker_unknown_origin_note(auth, &self->name, false))
         return answer(self, "claimed", self->mark);
-    if (++self->origins_waits == ORIGINS_WAITS_MAX)
+    if (rt_loop_now(call->site->topics->loop) >= self->origins_end_ns)
         return admin_refuse(call, 503, "The origins of the topic were not stored; see the log");
-    rt_timer_after(timer, ORIGINS_WAIT_MS * RT_NS_PER_MS);
+    broker_origins_await(auth, wait, origins_await);
 }
 
 static void on_cleared(struct admin_call *call, rt_err err) {
     struct claim_call *self = claim_of(call);
     if (err) return admin_refuse_err(call, err, NULL);
-    rt_timer_init(&self->origins_wait, call->site->topics->loop, origins_await, "admin.restore");
+    self->origins_end_ns =
+        rt_loop_now(call->site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
     origins_await(&self->origins_wait);
 }
 

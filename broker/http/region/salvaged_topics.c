@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "broker/auth/origin_notes.h"
+#include "broker/auth/origins_wait.h"
 #include "broker/config/log_configs.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/region/region.h"
@@ -27,7 +28,7 @@
 #define MARK "geminga.restoredFrom"
 #define SUBSCRIPTION "restored"
 
-enum { INSTANCE_MAX = 63, ORIGINS_WAIT_MS = 10, ORIGINS_WAITS_MAX = 2000 };
+enum { INSTANCE_MAX = 63 };
 
 struct topic_call {
     struct admin_call call;
@@ -45,8 +46,8 @@ struct topic_call {
     struct ledger_store_op id;
     struct meta_record_op fill;
     struct broker_kept_guard guard;
-    struct rt_timer origins_wait;
-    unsigned origins_waits;
+    struct broker_origins_wait origins_wait;
+    uint64_t origins_end_ns;
     bool is_begun;  // an earlier request has created the empty record
 };
 
@@ -222,16 +223,16 @@ static void on_borrowed(struct admin_call *call, rt_err err) {
 }
 
 // The objects do not say whose dead letters they hold. That is stored before the topic has entries.
-static void origins_await(struct rt_timer *timer) {
-    struct topic_call *self = rt_container_of(timer, struct topic_call, origins_wait);
+static void origins_await(struct broker_origins_wait *wait) {
+    struct topic_call *self = rt_container_of(wait, struct topic_call, origins_wait);
     struct admin_call *call = &self->call;
     const struct broker_auth *auth = broker_topics_auth(call->site->topics);
     if (admin_is_closing(call->admin)) return admin_refuse_err(call, RT_ECANCELED, NULL);
     if (!auth || broker_unknown_origin_note(auth, &self->name, false)) {
         if (admin_path(call, OFFLOAD_CUSTODY_PATH))
             admin_update_or_create(call, borrow, on_borrowed);
-    } else if (++self->origins_waits < ORIGINS_WAITS_MAX) {
-        rt_timer_after(timer, ORIGINS_WAIT_MS * RT_NS_PER_MS);
+    } else if (rt_loop_now(call->site->topics->loop) < self->origins_end_ns) {
+        broker_origins_await(auth, wait, origins_await);
     } else {
         admin_refuse(call, 503, "The origins of the topic were not stored; see the broker's log");
     }
@@ -258,7 +259,8 @@ static void on_log(struct admin_call *call, rt_err err) {
     if (!err && !self->is_begun)
         return answer(call, log_is_marked(self, MARK) ? "present" : "exists");
     if (self->is_dry_run) return answer(call, "restored");
-    rt_timer_init(&self->origins_wait, call->site->topics->loop, origins_await, "admin.restore");
+    self->origins_end_ns =
+        rt_loop_now(call->site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
     origins_await(&self->origins_wait);
 }
 

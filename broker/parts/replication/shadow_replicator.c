@@ -58,6 +58,7 @@ static void stop(struct shadow_replicator *self) {
     if (self->state == SHADOW_WAITING || self->state == SHADOW_STOPPING) return;
     self->state = SHADOW_STOPPING;
     rt_timer_cancel(&self->timer);
+    rt_account_wait_cancel(&self->memory_wait);
     entries_drop(self);
     self->is_stale = self->is_reading;
     rt_task_init(&self->stopped, on_stopped, "broker.shadow_stopped");
@@ -126,6 +127,10 @@ static void on_read(struct managed_read *read, rt_err err) {
     if (!rt_timer_is_armed(&self->timer)) go_on(self);
 }
 
+static void on_memory(struct rt_account_wait *wait) {
+    go_on(rt_container_of(wait, struct shadow_replicator, memory_wait));
+}
+
 static void go_on(struct shadow_replicator *self) {
     uint64_t last = broker_topic_last_readable(self->topic);  // before an open transaction
     if (self->state != SHADOW_STARTED || self->is_reading || self->is_closing) return;
@@ -136,7 +141,8 @@ static void go_on(struct shadow_replicator *self) {
     entries_drop(self);
     if (self->next > last) return;
     if (broker_topic_lacks_memory(self->topic, self->next))
-        return rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
+        return rt_account_await_memory(self->topic->account, self->topic->loop, &self->memory_wait,
+                                       on_memory);
     uint64_t left = last - self->next + 1;
     self->read = (struct managed_read){.first = self->next,
                                        .count_max = left < READ_COUNT ? (unsigned)left : READ_COUNT,

@@ -10,6 +10,7 @@
 #define GEMINGA_BROKER_PARTS_REPLICATION_SHADOW_REPLICATOR_H
 
 #include "broker/parts/replication/remote.h"
+#include "runtime/account.h"
 
 struct shadow_replicator {
     struct rt_list link;         // of the topic's replicators
@@ -27,6 +28,7 @@ struct shadow_replicator {
     struct client_producer_owner events;
     struct rt_task stopped;
     struct rt_timer timer;
+    struct rt_account_wait memory_wait;
     struct rt_flush flush;
     uint64_t done, next;  // ordinals: the last one that was confirmed, the next to be read
     struct managed_read read;

@@ -8,6 +8,7 @@
 
 #include "broker/auth/copies.h"
 #include "broker/auth/origin_notes.h"
+#include "broker/auth/origins_wait.h"
 #include "broker/auth/tables/tables.h"
 #include "broker/parts/queues/shared/mover_link.h"
 #include "broker/parts/replication/shadow_access.h"
@@ -25,8 +26,6 @@ enum {
     READ_COUNT = 100,
     READ_BYTES = 1 << 20,
     READ_AGAIN_MS = 1000,
-    MEMORY_WAIT_MS = 20,
-    ORIGIN_WAIT_MS = 20,
     IDLE_S = 60,
     TIMEOUT_S = 10  // without an answer of the target, then it counts as trouble
 };
@@ -68,6 +67,8 @@ struct queue_mover {
     bool is_reading;
     rt_err read_err;
     struct rt_timer read_again, idle;
+    struct rt_account_wait memory_wait;
+    struct broker_origins_wait origins_wait;
     struct rt_flush flush;
 };
 
@@ -81,6 +82,14 @@ static struct queue_move *move_of(struct rt_list *node) {
 
 static void wake(struct queue_mover *self) {
     rt_flush_later(self->loop, &self->flush);
+}
+
+static void on_memory(struct rt_account_wait *wait) {
+    wake(rt_container_of(wait, struct queue_mover, memory_wait));
+}
+
+static void on_origins(struct broker_origins_wait *wait) {
+    wake(rt_container_of(wait, struct queue_mover, origins_wait));
 }
 
 static bool has_moves(const struct queue_mover *self) {
@@ -197,7 +206,8 @@ static void read_more(struct queue_mover *self) {
     if (move_of(self->waiting.next)->entry.size) return given_take(self);
     unsigned count = ordinals_collect(self, ordinals);
     if (broker_topic_lacks_memory(self->link.topic, ordinals[0]))
-        return rt_timer_after(&self->read_again, MEMORY_WAIT_MS * RT_NS_PER_MS);
+        return rt_account_await_memory(self->link.topic->account, self->loop, &self->memory_wait,
+                                       on_memory);
     self->is_reading = true;
     self->read = (struct managed_read){.size_max = READ_BYTES};
     broker_topic_hold(self->link.topic);
@@ -330,7 +340,7 @@ static bool target_clear(struct queue_mover *self, const struct flight *flight) 
     } else if (rt_loop_now(self->loop) - self->progress_ns > TIMEOUT_S * RT_NS_PER_S) {
         unsendable_report(self, flight, "its origin is not stored in the metadata yet");
     } else {
-        rt_timer_after(&self->read_again, ORIGIN_WAIT_MS * RT_NS_PER_MS);
+        broker_origins_await(auth, &self->origins_wait, on_origins);
     }
     return false;
 }
@@ -508,6 +518,8 @@ void queue_mover_visit(struct queue_mover *mover) {
 void queue_mover_close(struct queue_mover *mover) {
     mover->owner = NULL;
     rt_timer_cancel(&mover->read_again);
+    rt_account_wait_cancel(&mover->memory_wait);
+    broker_origins_wait_cancel(&mover->origins_wait);
     rt_timer_cancel(&mover->idle);
     mover_link_end(&mover->link);
     while (!rt_list_is_empty(&mover->window)) flight_free(mover, flight_of(mover->window.next));
