@@ -12,11 +12,32 @@ static uint64_t ordinal_of(const struct trace_log *log, struct proto_ml_position
     return spans ? broker_ordinal_of(spans, position) : 0;
 }
 
+void trace_log_await_load(struct trace_log *log, struct trace_log_wait *wait,
+                          struct rt_timer *timer, uint64_t deadline_ns) {
+    wait->timer = timer;
+    rt_list_push_back(&log->load_waits, &wait->link);
+    rt_timer_at(timer, deadline_ns);
+}
+
+void trace_log_wait_end(struct trace_log_wait *wait) {
+    if (wait->timer) rt_list_remove(&wait->link);
+    wait->timer = NULL;
+}
+
+static void load_waits_wake(struct trace_log *log) {
+    rt_list_each_safe (node, &log->load_waits) {
+        struct trace_log_wait *wait = rt_container_of(node, struct trace_log_wait, link);
+        rt_timer_after(wait->timer, 0);
+        trace_log_wait_end(wait);
+    }
+}
+
 static void failure_note(struct trace_log *log, const char *what, rt_err err) {
     if (err && !log->is_failing)
         rt_log_warn("broker", "a side log cannot be %s topic=%s log=%s err=%s", what,
                     log->owner->topic->full, log->kind, rt_err_name(err));
     log->is_failing = err != RT_OK;
+    if (err) load_waits_wake(log);
 }
 
 static void log_free(struct trace_log *log) {
@@ -32,6 +53,7 @@ static void load_finish(struct trace_log *log) {
     struct rt_buf tail = log->tail;
     log->tail = (struct rt_buf){0};
     log->is_loaded = true;
+    load_waits_wake(log);
     log->events->loaded(log->owner, rt_buf_bytes(&tail));  // may close the log
     rt_buf_fini(&tail);
 }
@@ -117,6 +139,7 @@ struct trace_log *trace_log_open(struct broker_part *owner, const char *kind,
     log->events = events;
     log->kind = kind;
     log->link = log->last = TRACE_NO_POSITION;
+    rt_list_init(&log->load_waits);
     rt_timer_init(&log->retry, owner->topic->loop, retry_fire, "broker.trace_log");
     log->side =
         broker_side_log_open(owner->topic, (struct broker_side_log_name){.kind = kind},
@@ -127,6 +150,7 @@ struct trace_log *trace_log_open(struct broker_part *owner, const char *kind,
 void trace_log_close(struct trace_log *log) {
     if (!log) return;
     log->is_closed = true;
+    load_waits_wake(log);
     rt_timer_cancel(&log->retry);
     broker_side_log_close(log->side);
     log_free(log);

@@ -34,6 +34,7 @@ struct trace_log {
     const char *kind;
     struct broker_side_read read;
     struct rt_timer retry;
+    struct rt_list load_waits;  // struct trace_log_wait
     struct rt_buf tail;
     bool is_reading, is_closed, has_found_tail;
     // Of the write under way.
@@ -51,6 +52,16 @@ struct trace_log *trace_log_open(struct broker_part *owner, const char *kind,
 void trace_log_close(struct trace_log *log);
 // Deletes the topic's log of this kind, which is not open, if there is one.
 void trace_log_delete(struct broker_topic *topic, const char *kind);
+
+// Fires `timer` when the log is loaded, fails or closes, or at the deadline. The timer's callback
+// begins with trace_log_wait_end, which is harmless for a wait that is zeroed or has ended.
+struct trace_log_wait {  // private
+    struct rt_list link;
+    struct rt_timer *timer;
+};
+void trace_log_await_load(struct trace_log *log, struct trace_log_wait *wait,
+                          struct rt_timer *timer, uint64_t deadline_ns);
+void trace_log_wait_end(struct trace_log_wait *wait);
 
 // Tells the next owner of the topic that records are missing. The log is not loaded yet, and is
 // about to be closed.

@@ -3,7 +3,7 @@
 #include "broker/parts/queues/trace/history.h"
 #include "broker/topic/topic.h"
 
-enum { READ_COUNT = 16, LOAD_WAIT_MS = 10 };
+enum { READ_COUNT = 16 };
 
 static bool is_late(const struct trace_history_search *self) {
     return rt_loop_now(self->topic->loop) >= self->deadline_ns;
@@ -118,8 +118,9 @@ static void plan(struct trace_history_search *self, struct trace_history *histor
 static void timer_fire(struct rt_timer *timer) {
     struct trace_history_search *self = rt_container_of(timer, struct trace_history_search, timer);
     struct trace_history *history = trace_history_of(self->topic);
+    trace_log_wait_end(&self->load_wait);
     if (history && !history->log->is_loaded && !history->log->is_failing && !is_late(self))
-        return rt_timer_after(timer, LOAD_WAIT_MS * RT_NS_PER_MS);
+        return trace_log_await_load(history->log, &self->load_wait, timer, self->deadline_ns);
     if (history)
         plan(self, history);
     else
@@ -128,6 +129,7 @@ static void timer_fire(struct rt_timer *timer) {
 }
 
 void trace_history_search_start(struct trace_history_search *search) {
+    search->load_wait = (struct trace_log_wait){0};
     rt_timer_init(&search->timer, search->topic->loop, timer_fire, "broker.history_search");
     rt_timer_after(&search->timer, 0);
 }

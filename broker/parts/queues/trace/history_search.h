@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_TRACE_HISTORY_SEARCH_H
 
 #include "broker/parts/queues/shared/side_log.h"
+#include "broker/parts/queues/trace/chapter_log.h"
 #include "broker/parts/queues/trace/history_record.h"
 
 struct trace_history_search {
@@ -25,6 +26,7 @@ struct trace_history_search {
     struct trace_event gap;
     struct broker_side_read read;
     struct rt_timer timer;
+    struct trace_log_wait load_wait;
 };
 
 // The caller has set the members above the result, and zeroed the others. It holds the topic until

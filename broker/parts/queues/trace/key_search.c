@@ -11,8 +11,7 @@ enum {
     CANDIDATES_MAX = 128,
     READ_COUNT = 1000,
     READ_BYTES = 1 << 20,
-    TURN_BYTES = 4 << 20,  // of expanded batches
-    LOAD_WAIT_MS = 10
+    TURN_BYTES = 4 << 20  // of expanded batches
 };
 
 // The entries of one run that have the key's hash.
@@ -265,7 +264,7 @@ static bool plan(struct trace_key_search *self) {
     size_t chapter = 0;
     self->lookup_at = self->lookup_count = 0;
     if (index && !index->log->is_loaded && !index->log->is_failing && !is_late(self)) {
-        rt_timer_after(&self->timer, LOAD_WAIT_MS * RT_NS_PER_MS);
+        trace_log_await_load(index->log, &self->load_wait, &self->timer, self->deadline_ns);
         return false;
     }
     enum source source = run_next(self, index, &chapter, &first);
@@ -311,7 +310,9 @@ static void step(struct trace_key_search *self) {
 // STARTING
 
 static void timer_fire(struct rt_timer *timer) {
-    step(rt_container_of(timer, struct trace_key_search, timer));
+    struct trace_key_search *self = rt_container_of(timer, struct trace_key_search, timer);
+    trace_log_wait_end(&self->load_wait);
+    step(self);
 }
 
 // After an error the result is too early, so the search only reads more.
@@ -333,6 +334,7 @@ void trace_key_search_start(struct trace_key_search *search) {
         rt_buf_append(&search->names, RT_BYTES_LITERAL(","));
         rt_buf_append(&search->names, search->property);
     }
+    search->load_wait = (struct trace_log_wait){0};
     rt_timer_init(&search->timer, topic->loop, timer_fire, "broker.key_search");
     if (search->since_ms && !search->from.ledger && !search->from.entry)
         broker_search_time(topic, &search->time_search, search->since_ms, on_time);

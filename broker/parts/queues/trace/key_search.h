@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_TRACE_KEY_SEARCH_H
 #define GEMINGA_BROKER_PARTS_QUEUES_TRACE_KEY_SEARCH_H
 
+#include "broker/parts/queues/trace/chapter_log.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/search.h"
 
@@ -42,6 +43,7 @@ struct trace_key_search {
     struct broker_search time_search;
     struct managed_read read;
     struct rt_timer timer;
+    struct trace_log_wait load_wait;
     struct trace_lookup *lookups;
     unsigned lookup_count, lookup_at, lookups_pending;
     struct proto_ml_position unindexed;  // entries up to here are read, since their run is not
