@@ -5,6 +5,7 @@ static const struct broker_handle_result closed_result = {BROKER_HANDLE_CLOSED, 
 static void handle_free(struct rt_task *task) {
     struct broker_nng_handle *handle = rt_container_of(task, struct broker_nng_handle, closed);
     handle->server->handle_count--;
+    broker_nng_stop_wake(handle->server);
     handle->account->handles--;
     broker_nng_account_unref(handle->server, handle->account);
     rt_buf_fini(&handle->key);

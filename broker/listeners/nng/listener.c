@@ -16,7 +16,6 @@ enum {
     SWEEP_MS = 1000,
     FEED_RETRY_SWEEPS = 5,
     REPLY_KEPT_S = 120,  // twice the time after which a REQ socket sends its request again
-    STOP_POLL_MS = 5,
     DRAIN_MS = 3000,
     LOG_LINES_A_SECOND = 2
 };
@@ -138,6 +137,7 @@ static void sweep_fire(struct rt_timer *timer) {
 
 static void on_socket_closed(struct rt_nng_socket *socket) {
     server_of(socket)->is_open[socket->options.protocol] = false;
+    broker_nng_stop_wake(server_of(socket));
 }
 
 static void url_announce(struct listener *self, enum rt_nng_protocol protocol, const char *url,
@@ -218,7 +218,14 @@ static void stop_step_begin(struct listener *self, void (*fire)(struct rt_timer 
     broker_nng_key_waits_sweep(&self->server);
     rt_timer_cancel(&self->sweep_timer);
     rt_timer_init(&self->stop_timer, self->server.loop, fire, "nng stop");
-    rt_timer_after(&self->stop_timer, 0);
+    self->server.stop_step = &self->stop_timer;
+    broker_nng_stop_wake(&self->server);
+}
+
+static void stop_step_end(struct listener *self) {
+    self->server.stop_step = NULL;
+    rt_timer_cancel(&self->stop_timer);
+    rt_defer(self->server.loop, self->stopped);
 }
 
 // Subscribers close while their topics still work, so that their last acknowledgements count.
@@ -228,8 +235,8 @@ static void drain_fire(struct rt_timer *timer) {
     bool has_time = rt_loop_now(server->loop) < self->drain_end_ns;
     if (!has_time || (!server->pending_bytes && !server->acks_under_way))
         broker_nng_handles_close_all(server);
-    if (has_time && server->handle_count) return rt_timer_after(timer, STOP_POLL_MS * RT_NS_PER_MS);
-    rt_defer(server->loop, self->stopped);
+    if (!has_time || !server->handle_count) return stop_step_end(self);
+    if (!rt_timer_is_armed(timer)) rt_timer_at(timer, self->drain_end_ns);
 }
 
 static void listener_drain(struct broker_listener *listener, struct rt_task *drained) {
@@ -245,8 +252,7 @@ static void close_fire(struct rt_timer *timer) {
     struct listener *self = rt_container_of(timer, struct listener, stop_timer);
     bool is_waiting = self->server.handle_count > 0;
     for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) is_waiting |= self->server.is_open[i];
-    if (is_waiting) return rt_timer_after(timer, STOP_POLL_MS * RT_NS_PER_MS);
-    rt_defer(self->server.loop, self->stopped);
+    if (!is_waiting) stop_step_end(self);
 }
 
 static void listener_close(struct broker_listener *listener, struct rt_task *closed) {

@@ -68,6 +68,7 @@ static void publish_free(struct publish *publish) {
     producer->publish_count--;
     producer->handle.account->pending_bytes -= publish->cost;
     server->pending_bytes -= publish->cost;
+    broker_nng_stop_wake(server);
     if (publish->is_push)
         broker_nng_push_finish(server, producer->handle.account, &producer->pushes, publish->cost);
     rt_buf_fini(&publish->body);

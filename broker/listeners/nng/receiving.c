@@ -346,6 +346,7 @@ static void on_ack_stored(struct broker_handle_call *stored,
                                result->why);
     ack->consumer->ack_count--;
     ack->consumer->handle.server->acks_under_way--;
+    broker_nng_stop_wake(ack->consumer->handle.server);
     rt_free(ack);
 }
 

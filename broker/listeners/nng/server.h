@@ -34,6 +34,7 @@ struct broker_nng_server {
     bool is_open[BROKER_NNG_SOCKETS];
     struct rt_log_limit push_log_limit, feed_log_limit;  // Neither kind of line hides the other.
     bool is_stopping;
+    struct rt_timer *stop_step;  // listener.c; not NULL while a step of the stop waits
 
     struct broker_nng_request request;  // the one that is being handled
     struct rt_buf text;                 // holds a reply or a key of a table while it is built
@@ -52,6 +53,11 @@ struct broker_nng_server {
     struct broker_nng_lease *leases;      // receiving.c; uthash by role, names and id
     size_t acks_under_way;                // receiving.c
 };
+
+// Called when a publish, an acknowledgement, a handle or a socket has ended.
+static inline void broker_nng_stop_wake(const struct broker_nng_server *server) {
+    if (server->stop_step) rt_timer_after(server->stop_step, 0);
+}
 
 static inline void broker_nng_count(const struct broker_nng_server *server,
                                     enum broker_nng_statistic statistic) {
