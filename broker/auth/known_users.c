@@ -7,20 +7,24 @@
 #include "broker/auth/user.h"
 #include "runtime/digest/sha256.h"
 
-enum { POLL_MS = 200, WATCHES_A_TURN = 1024 };
+enum { WATCHES_A_TURN = 1024 };
+enum { GATHER_MS = 100 };  // changes within this time share a sweep
 
 // The watches of one loop. After a change of the users, a sweep looks at each of them.
 struct watches {
     const struct broker_known_users *users;
     struct rt_list swept, unswept;
     size_t count;
-    uint64_t generation;    // of the users at the start of the last sweep
-    struct rt_timer timer;  // runs while there are watches
+    bool has_changed;  // since the start of the last sweep
+    // These three are in use while there are watches.
+    struct rt_timer timer;
+    struct broker_password_watch file_watch;
+    struct broker_tables_watch tables_watch;
 };
 
 struct broker_known_users {
     const struct broker_password_file *file;
-    const struct broker_tables *tables;
+    struct broker_tables *tables;
     unsigned loop_count;
     struct watches loops[];
 };
@@ -110,13 +114,28 @@ static bool watch_is_lost(struct broker_user_watch *watch) {
             broker_known_password_is_outdated(users, name, watch->password_id));
 }
 
+static void sweep_later(struct watches *all) {
+    if (!rt_timer_is_armed(&all->timer)) rt_timer_after(&all->timer, GATHER_MS * RT_NS_PER_MS);
+}
+
+static void on_file_changed(struct broker_password_watch *watch) {
+    struct watches *all = rt_container_of(watch, struct watches, file_watch);
+    all->has_changed = true;
+    sweep_later(all);
+}
+
+static void on_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                             struct rt_bytes space, struct rt_bytes key) {
+    struct watches *all = rt_container_of(watch, struct watches, tables_watch);
+    (void)kind, (void)space, (void)key;
+    all->has_changed = true;
+    sweep_later(all);
+}
+
 static void sweep_run(struct rt_timer *timer) {
     struct watches *all = rt_container_of(timer, struct watches, timer);
-    uint64_t generation = 0;
-    (void)broker_password_file_users(all->users->file, &generation);
-    generation += *broker_tables_generation(all->users->tables);
-    if (generation != all->generation && rt_list_is_empty(&all->unswept)) {
-        all->generation = generation;
+    if (all->has_changed && rt_list_is_empty(&all->unswept)) {
+        all->has_changed = false;
         rt_list_splice(&all->unswept, &all->swept);
     }
     for (unsigned i = 0; i < WATCHES_A_TURN && !rt_list_is_empty(&all->unswept); i++) {
@@ -127,7 +146,10 @@ static void sweep_run(struct rt_timer *timer) {
         else
             rt_list_push_back(&all->swept, &watch->link);
     }
-    rt_timer_after(timer, rt_list_is_empty(&all->unswept) ? POLL_MS * RT_NS_PER_MS : 0);
+    if (!rt_list_is_empty(&all->unswept))
+        rt_timer_after(timer, 0);
+    else if (all->has_changed && all->count)
+        sweep_later(all);
 }
 
 struct broker_user_watch *broker_user_watch_start(struct broker_known_users *users,
@@ -139,11 +161,16 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
     *watch = (struct broker_user_watch){
         .all = all, .lost = lost, .owner = owner, .password_id = password_id};
     memcpy(watch->name, name, strlen(name) + 1);
+    if (!all->count++) {
+        rt_timer_init(&all->timer, loop, sweep_run, "broker.user_watches");
+        all->file_watch.changed = on_file_changed;
+        all->tables_watch.changed = on_table_changed;
+        broker_password_file_watch(users->file, &all->file_watch);
+        broker_tables_watch(users->tables, &all->tables_watch);
+    }
     // The password may have changed since it was checked, and the sweep for that may be over.
     rt_list_push_back(watch_is_lost(watch) ? &all->unswept : &all->swept, &watch->link);
-    if (all->count++) return watch;
-    rt_timer_init(&all->timer, loop, sweep_run, "broker.user_watches");
-    rt_timer_after(&all->timer, POLL_MS * RT_NS_PER_MS);
+    if (!rt_list_is_empty(&all->unswept)) sweep_later(all);
     return watch;
 }
 
@@ -164,16 +191,20 @@ bool broker_user_watch_has_no_login(const struct broker_user_watch *watch) {
 
 void broker_user_watch_end(struct broker_user_watch *watch) {
     if (!watch) return;
+    struct watches *all = watch->all;
     rt_list_remove(&watch->link);
-    if (!--watch->all->count) rt_timer_cancel(&watch->all->timer);
     rt_free(watch);
+    if (--all->count) return;
+    rt_timer_cancel(&all->timer);
+    broker_password_file_watch(all->users->file, NULL);
+    broker_tables_unwatch(&all->tables_watch);
 }
 
 // CREATION AND END
 
 struct broker_known_users *broker_known_users_new(unsigned loop_count,
                                                   const struct broker_password_file *file,
-                                                  const struct broker_tables *tables) {
+                                                  struct broker_tables *tables) {
     struct broker_known_users *users =
         rt_alloc_zero(1, sizeof(*users) + loop_count * sizeof(users->loops[0]));
     users->file = file;

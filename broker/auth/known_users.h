@@ -17,7 +17,7 @@ struct broker_user_watch;
 // The file and the tables are borrowed.
 struct broker_known_users *broker_known_users_new(unsigned loop_count,
                                                   const struct broker_password_file *file,
-                                                  const struct broker_tables *tables);
+                                                  struct broker_tables *tables);
 void broker_known_users_free(struct broker_known_users *users);  // No watch is left.
 
 struct broker_known_password {

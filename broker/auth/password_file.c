@@ -14,6 +14,7 @@ enum { INTERVAL_MS = 1000, CONFIRMATION_MS = 400, FILE_BYTES_MAX = 64 << 20 };
 struct loop_view {
     const struct broker_passwords *users;
     uint64_t generation;
+    struct broker_password_watch *watch;
 };
 
 struct broker_password_file {
@@ -77,6 +78,7 @@ static void loop_visit(struct rt_task *task) {
     const unsigned index = rt_loop_index(rt_loop_current());
     file->views[index].users = file->fresh;
     file->views[index].generation++;
+    if (file->views[index].watch) file->views[index].watch->changed(file->views[index].watch);
     if (index) return rt_post(file->machine->loops[index - 1], task);
     broker_passwords_free(file->users);
     file->users = file->fresh;
@@ -110,6 +112,11 @@ const struct broker_passwords *broker_password_file_users(const struct broker_pa
     const struct loop_view *view = &file->views[rt_loop_index(rt_loop_current())];
     if (generation) *generation = view->generation;
     return view->users;
+}
+
+void broker_password_file_watch(const struct broker_password_file *file,
+                                struct broker_password_watch *watch) {
+    file->views[rt_loop_index(rt_loop_current())].watch = watch;
 }
 
 // OPENING AND CLOSING

@@ -25,4 +25,11 @@ void broker_password_file_close(struct broker_password_file *file);  // may be N
 const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file,
                                                           uint64_t *generation);
 
+struct broker_password_watch {
+    void (*changed)(struct broker_password_watch *watch);
+};
+// Sets the one watch of the calling loop, which is told of each change of the users. NULL ends it.
+void broker_password_file_watch(const struct broker_password_file *file,
+                                struct broker_password_watch *watch);
+
 #endif
