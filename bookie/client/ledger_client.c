@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "bookie/client/ledger_internal.h"
+#include "runtime/tick.h"
 
 static void tick(struct rt_timer *timer) {
     struct ledger_client *client = rt_container_of(timer, struct ledger_client, tick);
@@ -19,7 +20,7 @@ static void tick(struct rt_timer *timer) {
             ledger_writer_pump(ledger);
         }
     }
-    if (!client->closed) rt_timer_after(timer, client->options.speculative_ms * RT_NS_PER_MS / 2);
+    if (!client->closed) rt_timer_at_tick(timer, client->options.speculative_ms * RT_NS_PER_MS / 2);
     ledger_client_drop(client);
 }
 

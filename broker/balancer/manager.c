@@ -9,6 +9,7 @@
 #include "broker/cluster/placement/shedding.h"
 #include "broker/cluster/placement/splitting.h"
 #include "runtime/log.h"
+#include "runtime/tick.h"
 
 enum {
     TICK_MS = 1000,
@@ -277,7 +278,7 @@ static void tick(struct rt_timer *timer) {
     bool is_free = !manager->sending && rt_list_is_empty(&manager->queue);
     if (is_due && is_free && may_act(manager) && broker_owners_know_groups(manager->options.owners))
         round_run(manager);
-    rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, TICK_MS * RT_NS_PER_MS);
 }
 
 struct broker_load_counts broker_load_manager_counts(const struct broker_load_manager *manager) {

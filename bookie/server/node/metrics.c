@@ -6,6 +6,7 @@
 #include "bookie/server/node/latency_metrics.h"
 #include "bookie/server/node/node_internal.h"
 #include "runtime/metrics/metrics.h"
+#include "runtime/tick.h"
 
 enum { EVERY_MS = 1000 };
 
@@ -270,7 +271,7 @@ static void visited(struct bookie_visit *visit) {
         series_set(&metrics->series[i], rows[i].kind, metrics->sums[i]);
         metrics->sums[i] = 0;
     }
-    rt_timer_after(&metrics->timer, EVERY_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(&metrics->timer, EVERY_MS * RT_NS_PER_MS);
 }
 
 static void tick(struct rt_timer *timer) {

@@ -11,6 +11,7 @@
 #include "broker/service/identity/role_account.h"
 #include "broker/service/reach/reach.h"
 #include "runtime/address.h"
+#include "runtime/tick.h"
 
 enum {
     SWEEP_MS = 1000,
@@ -130,7 +131,7 @@ static void sweep_fire(struct rt_timer *timer) {
     broker_nng_logins_forget(server);
     broker_nng_calls_forget(server, now_ns > kept_ns ? now_ns - kept_ns : 0);
     connections_count(self);
-    rt_timer_after(timer, SWEEP_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, SWEEP_MS * RT_NS_PER_MS);
 }
 
 // OPENING

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "runtime/log.h"
+#include "runtime/tick.h"
 
 // LOOK_S: without a client, requests fail after this time.
 enum { IDLE_S = 30, LOOK_S = 5, SEND_MS = 10000 };
@@ -271,7 +272,7 @@ static void idle_look(struct rt_timer *timer) {
         else
             broker_snapshot_space_maybe_free(space);
     }
-    rt_timer_after(timer, LOOK_S * RT_NS_PER_S);
+    rt_timer_at_tick(timer, LOOK_S * RT_NS_PER_S);
 }
 
 // The next snapshot uses the new client.

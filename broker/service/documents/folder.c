@@ -9,6 +9,7 @@
 #include "broker/topic/topic.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/hash.h"
+#include "runtime/tick.h"
 
 enum { READS_MAX = 256, MARKS_PER_TURN = 2000, CHECK_MS = 1000, RETRY_MS = 100 };
 
@@ -407,7 +408,7 @@ static void on_step(struct rt_flush *flush) {
 static void on_check(struct rt_timer *timer) {
     struct broker_folder *self = rt_container_of(timer, struct broker_folder, check);
     self->is_pausing = false;
-    rt_timer_after(timer, CHECK_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, CHECK_MS * RT_NS_PER_MS);
     step_soon(self);
 }
 

@@ -3,6 +3,7 @@
 #include "broker/service/groups/changes.h"
 #include "broker/service/groups/topics.h"
 #include "broker/service/mirrors/mirrors.h"
+#include "runtime/tick.h"
 
 // The pause after a round grows with its moves, which bounds their rate.
 enum { PAUSE_MS = 1000, HURRIED_MS = 50, PAUSE_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
@@ -116,6 +117,8 @@ static void sending_start(struct coord_mirroring *mirroring, const struct coord_
 static void round_later(struct coord_mirroring *mirroring) {
     const uint64_t now_ns = rt_loop_now(mirroring->coordinator->groups->loop);
     const uint64_t rested_ns = mirroring->rested_ns;
+    if (!mirroring->hurries && !mirroring->round_moves)
+        return rt_timer_at_tick(&mirroring->timer, PAUSE_MS * RT_NS_PER_MS);
     rt_timer_at(&mirroring->timer, mirroring->hurries ? rested_ns + HURRIED_MS * RT_NS_PER_MS
                                                       : (rested_ns > now_ns ? rested_ns : now_ns) +
                                                             PAUSE_MS * RT_NS_PER_MS);

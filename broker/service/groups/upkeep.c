@@ -4,6 +4,7 @@
 
 #include "broker/config/log_configs.h"
 #include "broker/service/groups/probing.h"
+#include "runtime/tick.h"
 
 enum {
     MS_PER_MINUTE = 60000,
@@ -196,7 +197,8 @@ static void review_fire(struct rt_timer *timer) {
         coordinator->sweep_ms = now_ms + COORD_REVIEW_MS;
         broker_owner_sweep_step(&coordinator->owners, coordinator->groups->service);
     }
-    rt_timer_after(timer, records < REVIEW_RECORDS_MAX ? REVIEW_TICK_MS * RT_NS_PER_MS : 0);
+    if (records >= REVIEW_RECORDS_MAX) return rt_timer_after(timer, 0);
+    rt_timer_at_tick(timer, REVIEW_TICK_MS * RT_NS_PER_MS);
 }
 
 void coord_upkeep_init(struct coord_machine *coordinator) {

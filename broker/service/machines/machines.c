@@ -4,6 +4,7 @@
 #include "broker/records/partitions.h"
 #include "broker/service/machines/internal.h"
 #include "client/routing.h"
+#include "runtime/tick.h"
 
 enum { PATROL_MS = 2000 };
 
@@ -247,7 +248,7 @@ static void patrol_run(struct broker_machines *self) {
 static void patrol_fire(struct rt_timer *timer) {
     struct broker_machines *self = rt_container_of(timer, struct broker_machines, patrol);
     if (broker_service_is_stopping(self->service)) return;
-    rt_timer_after(timer, PATROL_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, PATROL_MS * RT_NS_PER_MS);
     if (self->service->addresses) count_read(self);
 }
 

@@ -84,6 +84,7 @@ struct managed_tenant {
     struct managed_cache_share share;
     struct rt_list caching;  // ledgers that may have cached entries
     struct rt_timer cache_check;
+    bool checks_rarely;  // `cache_check` was armed for a small cache
 };
 
 struct managed_tail {

@@ -1,8 +1,22 @@
 // What the logs of one tenant share on a loop: their windows, and their part of the caches.
 #include "broker/storage/log/managed_internal.h"
+#include "runtime/tick.h"
 
 // The caches are charged to the tenant, and idle topics must not keep its readers waiting.
-enum { CACHE_CHECK_MS = 200 };
+// Polled because a budget does not report that it has become tight.
+enum { CACHE_POLL_MS = 200 };
+// A small cache has little to give back, and is not worth waking an idle server for.
+enum { SMALL_CACHE_BYTES = 64 << 10, SMALL_CACHE_PERIODS = 5 };
+
+static bool has_small_cache(const struct managed_tenant *tenant) {
+    return tenant->share.bytes < SMALL_CACHE_BYTES;
+}
+
+static void check_later(struct managed_tenant *tenant) {
+    tenant->checks_rarely = has_small_cache(tenant);
+    const uint64_t periods = tenant->checks_rarely ? SMALL_CACHE_PERIODS : 1;
+    rt_timer_at_tick(&tenant->cache_check, periods * CACHE_POLL_MS * RT_NS_PER_MS);
+}
 
 static void caches_check(struct rt_timer *timer) {
     struct managed_tenant *tenant = rt_container_of(timer, struct managed_tenant, cache_check);
@@ -16,7 +30,7 @@ static void caches_check(struct rt_timer *timer) {
             managed_read_cache_clear(ledger, false);
         }
     }
-    if (tenant->share.bytes) rt_timer_after(timer, CACHE_CHECK_MS * RT_NS_PER_MS);
+    if (tenant->share.bytes) check_later(tenant);
 }
 
 void managed_tenant_note_cached(struct managed_ledger *ledger) {
@@ -24,8 +38,9 @@ void managed_tenant_note_cached(struct managed_ledger *ledger) {
     if (!tenant) return;
     if (!ledger->is_caching) rt_list_push_back(&tenant->caching, &ledger->caching);
     ledger->is_caching = true;
-    if (!rt_timer_is_armed(&tenant->cache_check))
-        rt_timer_after(&tenant->cache_check, CACHE_CHECK_MS * RT_NS_PER_MS);
+    if (!rt_timer_is_armed(&tenant->cache_check) ||
+        (tenant->checks_rarely && !has_small_cache(tenant)))
+        check_later(tenant);
 }
 
 static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account *account) {

@@ -5,6 +5,7 @@
 #include "meta/server/node/metrics.h"
 
 #include "runtime/machine.h"
+#include "runtime/tick.h"
 
 enum { EVERY_MS = 1000, US_PER_MS = 1000 };
 
@@ -163,7 +164,7 @@ static void tick(struct rt_timer *timer) {
     if (metrics->scarcity)
         rt_scarcity_follow(metrics->scarcity, rt_loop_machine(metrics->loop)->metrics,
                            rt_loop_now(metrics->loop));
-    rt_timer_after(timer, EVERY_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, EVERY_MS * RT_NS_PER_MS);
 }
 
 static void series_register(struct series *series, const struct row *row,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/tick.h"
 #include "runtime/tls/tls_failure.h"
 #include "runtime/tls/tls_trust.h"
 
@@ -336,7 +337,7 @@ static void pulse(struct rt_timer *timer) {
         struct incoming *incoming = rt_container_of(node, struct incoming, link);
         if (++incoming->silent > SILENT_MAX) rt_conn_close(&incoming->conn, RT_ETIMEDOUT);
     }
-    rt_timer_after(timer, PULSE_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, PULSE_MS * RT_NS_PER_MS);
 }
 
 // INCOMING CONNECTIONS

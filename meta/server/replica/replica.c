@@ -7,6 +7,7 @@
 
 #include "meta/server/log/exchange.h"
 #include "meta/server/replica/replica_internal.h"
+#include "runtime/tick.h"
 
 enum { QUIET_FACTOR = 20, RESERVE_REVIEW_MS = 500 };
 
@@ -80,7 +81,12 @@ static void health_check(struct meta_replica *replica) {
 static void tick(struct rt_timer *timer) {
     struct meta_replica *replica = rt_container_of(timer, struct meta_replica, tick);
     struct raft_event event = {.kind = RAFT_TICK};
-    rt_timer_after(timer, tick_interval_ms(replica) * RT_NS_PER_MS);
+    const uint64_t interval_ms = tick_interval_ms(replica);
+    // Raft measures its timeouts in ticks, so only those of a quiet leader may come early.
+    if (interval_ms > replica->options.tick_ms)
+        rt_timer_at_tick(timer, interval_ms * RT_NS_PER_MS);
+    else
+        rt_timer_after(timer, interval_ms * RT_NS_PER_MS);
     replica_member_requests_tick(replica);
     if (!replica->failing) replica_cluster_review(replica);
     if (replica->failing) return;

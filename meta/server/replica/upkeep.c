@@ -4,6 +4,7 @@
 #include "meta/server/replica/replica_internal.h"
 #include "runtime/hash.h"
 #include "runtime/mem.h"
+#include "runtime/tick.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -82,7 +83,7 @@ static void session_tick(struct rt_timer *timer) {
         rt_log_warn("meta", "the server was stalled, extending all session timeouts ms=%llu",
                     (unsigned long long)(late / RT_NS_PER_MS));
     }
-    replica->session_tick_due_ns = now + tick_ns / 2;
+    replica->session_tick_due_ns = rt_tick_after(now, tick_ns / 2);
     rt_timer_at(timer, replica->session_tick_due_ns);
     if (!replica->watching_sessions) return;
     struct expiring expiring = {{session_due}, replica};
@@ -129,7 +130,7 @@ static void touches_send(struct meta_replica *replica, const int64_t *sessions, 
 
 static void touch_tick(struct rt_timer *timer) {
     struct meta_replica *replica = rt_container_of(timer, struct meta_replica, touch_tick);
-    rt_timer_after(timer, replica->options.session_tick_ms * RT_NS_PER_MS / 2);
+    rt_timer_at_tick(timer, replica->options.session_tick_ms * RT_NS_PER_MS / 2);
     bool can_send = replica->raft && replica->status.leader &&
                     replica->status.role != RAFT_LEADER &&
                     meta_peers_is_connected(replica->peers, replica->status.leader);

@@ -8,6 +8,7 @@
 #include "runtime/mem.h"
 #include "runtime/metrics/metrics.h"
 #include "runtime/text/time_text.h"
+#include "runtime/tick.h"
 #include "runtime/tls/tls_private.h"
 #include "runtime/tls/tls_trust.h"
 
@@ -125,7 +126,7 @@ static void files_check(struct rt_timer *timer) {
         if (!file->end.metric.metrics) metric_register(file, machine->metrics);
         end_log(file, end_s, (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_S));
     }
-    rt_timer_after(timer, CHECK_S * RT_NS_PER_S);
+    rt_timer_at_tick(timer, CHECK_S * RT_NS_PER_S);
 }
 
 void rt_tls_expiry_watch(struct rt_loop *loop) {

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "runtime/tick.h"
 #include "tests/lib/hand_machine.h"
 
 static struct hand_machine hand;
@@ -228,4 +229,45 @@ Test(runtime_timer, freeing_a_loop_with_an_armed_timer_aborts, .signal = SIGABRT
     pair_init(pair_fire);
     rt_timer_at(&pair[0], hand.now_ns + 10);
     rt_loop_free(hand_loop(&hand, 0));
+}
+
+static void tick_fire(struct rt_timer *timer) {
+    fired_count++;
+    rt_timer_at_tick(timer, rt_container_of(timer, struct model_timer, timer)->deadline_ns);
+}
+
+static struct model_timer ticks[3];  // `deadline_ns` is the period
+static unsigned tick_count;
+
+static void tick_start(struct rt_task *task) {
+    (void)task;
+    struct model_timer *t = &ticks[tick_count++];
+    t->deadline_ns = tick_count == 1 ? RT_NS_PER_S : 2 * RT_NS_PER_S;
+    rt_timer_init(&t->timer, hand_loop(&hand, 0), tick_fire, "test.tick");
+    rt_timer_at_tick(&t->timer, t->deadline_ns);
+}
+
+static void ticks_stop(struct rt_task *task) {
+    (void)task;
+    for (unsigned i = 0; i < tick_count; i++) rt_timer_cancel(&ticks[i].timer);
+}
+
+Test(timer, ticks_share_their_wake_ups_although_they_start_apart_and_fire_late, .init = start,
+     .fini = finish) {
+    struct rt_task task;
+    hand.now_ns = rt_tick_after(hand.now_ns, 2 * RT_NS_PER_S);
+    for (unsigned i = 0; i < 3; i++) {
+        hand.now_ns += 170 * RT_NS_PER_MS;
+        hand_in_turn(&hand, tick_start, &task);
+    }
+    unsigned wake_ups = 0;
+    for (unsigned step = 0; step < 1000; step++) {  // 10.01 s
+        const uint64_t before = fired_count;
+        hand.now_ns += 10010 * RT_NS_PER_US;
+        (void)hand_turn(&hand, 0);
+        wake_ups += fired_count > before;
+    }
+    hand_in_turn(&hand, ticks_stop, &task);
+    cr_assert_eq(fired_count, 10 + 5 + 5);
+    cr_assert_eq(wake_ups, 10);
 }

@@ -7,6 +7,7 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/service/backlogs/probe.h"
 #include "broker/service/survey.h"
+#include "runtime/tick.h"
 
 enum {
     SOON_MS = 200,
@@ -160,7 +161,10 @@ static void batch_end(struct amqp_walk *walk) {
     uint64_t pause_ms = walk->lists ? SOON_MS : ROUND_MS;
     if (!rt_list_is_empty(&walk->planned)) pause_ms = BATCH_PAUSE_MS;
     rt_free(walk->lookup.topics);
-    rt_timer_after(&walk->timer, pause_ms * RT_NS_PER_MS);
+    if (pause_ms == ROUND_MS)
+        rt_timer_at_tick(&walk->timer, pause_ms * RT_NS_PER_MS);
+    else
+        rt_timer_after(&walk->timer, pause_ms * RT_NS_PER_MS);
     walk_free_if_done(walk);
 }
 

@@ -4,6 +4,7 @@
 #include "broker/listeners/kafka/transactions/jobs.h"
 #include "broker/service/transactions/call_wire.h"
 #include "proto/kafka/errors.h"
+#include "runtime/tick.h"
 
 enum { SWEEP_MS = 5000, SWEEP_EXPIRIES_MAX = 1000 };
 
@@ -130,7 +131,7 @@ static void sweep_fire(struct rt_timer *timer) {
     for (struct kafka_txn_space *space = ids->spaces; space; space = space->hh.next)
         former_expire(ids, space);
     broker_owner_sweep_step(&ids->owners, ids->server->service);
-    rt_timer_after(timer, SWEEP_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, SWEEP_MS * RT_NS_PER_MS);
 }
 
 // THE MACHINE

@@ -7,6 +7,7 @@
 //
 // Copying every payload once frees more bytes than it writes, so its cost follows the traffic.
 #include "broker/listeners/mqtt/log/internal.h"
+#include "runtime/tick.h"
 
 enum {
     CHECK_MS = 2000,
@@ -218,7 +219,7 @@ static void timer_fire(struct rt_timer *timer) {
     struct mqtt_log *log = rt_container_of(timer, struct mqtt_log, passes.timer);
     // A payload that cannot be read must not prevent checkpoints.
     if (log->passes.phase == MQTT_PASS_COPYING) return images_begin(log);
-    rt_timer_after(timer, CHECK_MS * RT_NS_PER_MS);
+    rt_timer_at_tick(timer, CHECK_MS * RT_NS_PER_MS);
     broker_own_log_trim(log->machine, log->passes.kept_entry);
     size_report(log);
     if (is_due(log)) pass_begin(log);

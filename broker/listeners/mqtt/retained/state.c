@@ -5,6 +5,7 @@
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/log.h"
+#include "runtime/tick.h"
 
 enum { RECORD_SET = 1, RECORD_CLEAR = 2 };
 enum { SWEEP_PAUSE_MS = 5000, SWEEP_STEP_MS = 100 };
@@ -122,7 +123,7 @@ static void sweep_fire(struct rt_timer *timer) {
     }
     for (size_t visits = 0; visits < MQTT_RETAINED_VISITS_MAX; visits++) {
         struct mqtt_retained_topic *topic = walk_next(&self->sweep);
-        if (!topic) return rt_timer_after(timer, SWEEP_PAUSE_MS * RT_NS_PER_MS);
+        if (!topic) return rt_timer_at_tick(timer, SWEEP_PAUSE_MS * RT_NS_PER_MS);
         topic_sweep(self->sweep.space, topic, now_ms);
     }
     rt_timer_after(timer, SWEEP_STEP_MS * RT_NS_PER_MS);
