@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_FURTHER_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_FURTHER_H
 
+#include "broker/auth/origins_wait.h"
 #include "broker/service/identity.h"
 
 // Like broker_permission_also_allows. RT_EACCESS: it is refused. Other errors: users or rules are
@@ -12,7 +13,8 @@ rt_err broker_permission_decide_further(const struct broker_permission *permissi
 // See broker/auth/copies.h. It holds until broker_rules_generation changes.
 bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
                               struct rt_bytes target);
-// For AMQP's dead letters; see broker_origin_note. True holds until the generation changes.
+// For AMQP's dead letters; see broker_origin_note. True holds until the generation changes. After
+// false, the caller waits with broker_origins_await.
 bool broker_letter_origin_note(const struct broker_service *service, struct rt_bytes source,
                                struct rt_bytes target);
 

@@ -16,7 +16,6 @@ enum {
     // Refused publishes cannot wait in the backlog, so they may exceed the limits above.
     REFUSED_BYTES_MAX = 16 << 20,
     RETRY_MS = 1000,
-    ORIGIN_WAIT_MS = 20,
     // So many failed messages are tried in each round, and two more for each success among them.
     RETRY_PROBES = 32,
     WARNING_INTERVAL_S = 60,
@@ -56,6 +55,7 @@ struct amqp_dead_letters {
     size_t count, bytes;      // of all letters
     uint64_t last_number;
     struct amqp_vhost_sync sync;
+    struct broker_origins_wait origins_wait;
     uint64_t syncing_number, synced_number;  // the last letter before a sync; equal if none runs
     uint64_t sync_retry_ns, retry_ns, warning_ns;
     struct known_target {
@@ -128,8 +128,13 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
     return known->keeps_denials;
 }
 
+static void on_origins(struct broker_origins_wait *wait) {
+    amqp_queue_wake(rt_container_of(wait, struct amqp_dead_letters, origins_wait)->queue);
+}
+
 // Other protocols do not look at the history of a letter. So the queue's topics are first stored
-// as origins of each target's topic. Returns whether all targets have them.
+// as origins of each target's topic. Returns whether all targets have them; if not, the queue
+// is woken to ask again.
 static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_route *route) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
@@ -144,6 +149,7 @@ static bool origins_note(struct amqp_dead_letters *letters, const struct amqp_ro
             broker_letter_origin_note(service, queue->terms->pulsar_topic, topic_of(target));
         have_all &= known->has_origins;
     }
+    if (!have_all) broker_origins_await(service->auth, &letters->origins_wait, on_origins);
     return have_all;
 }
 
@@ -381,10 +387,8 @@ static bool letter_route(struct letter *letter) {
     const struct amqp_message *message = letter_compose(letter);
     struct amqp_route route = amqp_route_dead_letter(letters->queue->hold.vhost, message,
                                                      letter_describe(letter).identity);
-    if (!route.due_ns && !origins_note(letters, &route))
-        route.due_ns = amqp_queue_now_ns(letters->queue) + ORIGIN_WAIT_MS * RT_NS_PER_MS;
-    if (route.due_ns) {
-        (void)amqp_queue_await(letters->queue, route.due_ns);  // that time is in the future
+    if (route.due_ns) (void)amqp_queue_await(letters->queue, route.due_ns);  // it is in the future
+    if (route.due_ns || !origins_note(letters, &route)) {
         amqp_message_drop(message);
         return false;
     }
@@ -486,6 +490,7 @@ void amqp_dead_letters_stop(struct amqp_queue *queue) {
 
 bool amqp_dead_letters_free(struct amqp_queue *queue) {
     if (queue->dead_letters && queue->dead_letters->count) return false;
+    if (queue->dead_letters) broker_origins_wait_cancel(&queue->dead_letters->origins_wait);
     rt_free(queue->dead_letters);
     queue->dead_letters = NULL;
     return true;
