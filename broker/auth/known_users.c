@@ -43,7 +43,7 @@ struct broker_user_watch {
 
 static bool line_find(const struct broker_known_users *users, struct rt_bytes name,
                       struct rt_bytes *hash, uint64_t *id) {
-    return broker_passwords_find(broker_password_file_users(users->file, NULL), name, hash, id);
+    return broker_passwords_find(broker_password_file_users(users->file), name, hash, id);
 }
 
 rt_err broker_known_password_find(const struct broker_known_users *users, struct rt_bytes name,

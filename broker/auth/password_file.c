@@ -13,7 +13,6 @@ enum { INTERVAL_MS = 1000, CONFIRMATION_MS = 400, FILE_BYTES_MAX = 64 << 20 };
 
 struct loop_view {
     const struct broker_passwords *users;
-    uint64_t generation;
     struct broker_password_watch *watch;
 };
 
@@ -77,7 +76,6 @@ static void loop_visit(struct rt_task *task) {
     struct broker_password_file *file = rt_container_of(task, struct broker_password_file, visit);
     const unsigned index = rt_loop_index(rt_loop_current());
     file->views[index].users = file->fresh;
-    file->views[index].generation++;
     if (file->views[index].watch) file->views[index].watch->changed(file->views[index].watch);
     if (index) return rt_post(file->machine->loops[index - 1], task);
     broker_passwords_free(file->users);
@@ -107,11 +105,8 @@ static void read_start(struct rt_timer *timer) {
     rt_work_submit_detached(&file->work, timer->loop, read_run, on_read, "broker.password_file");
 }
 
-const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file,
-                                                          uint64_t *generation) {
-    const struct loop_view *view = &file->views[rt_loop_index(rt_loop_current())];
-    if (generation) *generation = view->generation;
-    return view->users;
+const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file) {
+    return file->views[rt_loop_index(rt_loop_current())].users;
 }
 
 void broker_password_file_watch(const struct broker_password_file *file,

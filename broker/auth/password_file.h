@@ -2,7 +2,7 @@
 // may be replaced in any way, and is read again if it may have changed. New content counts when two
 // reads in a row agree.
 //
-// Loop: the first, except for broker_password_file_users.
+// Loop: the first, except for broker_password_file_users and broker_password_file_watch.
 #ifndef GEMINGA_BROKER_AUTH_PASSWORD_FILE_H
 #define GEMINGA_BROKER_AUTH_PASSWORD_FILE_H
 
@@ -20,10 +20,8 @@ struct rt_task *broker_password_file_stopper(struct broker_password_file *file,
                                              struct rt_task *stopped);
 void broker_password_file_close(struct broker_password_file *file);  // may be NULL
 
-// The users are valid until the caller returns to its loop, and may be NULL. `generation` may be
-// NULL; it gets a number that grows with each change.
-const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file,
-                                                          uint64_t *generation);
+// The users are valid until the caller returns to its loop, and may be NULL.
+const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file);
 
 struct broker_password_watch {
     void (*changed)(struct broker_password_watch *watch);
