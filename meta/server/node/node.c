@@ -9,7 +9,7 @@
 #include "meta/server/node/admin.h"
 #include "runtime/address.h"
 
-enum { ADDRESS_SIZE = 320, TRANSFER_MS = 1000, TRANSFER_LOOK_MS = 10 };
+enum { ADDRESS_SIZE = 320, TRANSFER_MS = 1000 };
 
 static void part_closed(struct rt_task *task);
 
@@ -55,6 +55,8 @@ static void on_drained(struct meta_replica_events *events) {
 static void on_status_changed(struct meta_replica_events *events) {
     struct meta_node *node = node_of(events);
     if (node->server) meta_server_on_status_changed(node->server);
+    if (node->closed && rt_timer_is_armed(&node->transfer_timer))
+        rt_timer_after(&node->transfer_timer, 0);
     if (node->served || !meta_replica_has_leader_ready(node->replica)) return;
     node->served = true;
     rt_log_info("meta", "serves clients");
@@ -331,13 +333,13 @@ static void part_closed(struct rt_task *task) {
     }
 }
 
-static void transfer_look(struct rt_timer *timer) {
+static void transfer_review(struct rt_timer *timer) {
     struct meta_node *node = rt_container_of(timer, struct meta_node, transfer_timer);
     struct meta_replica_status status;
     meta_replica_status(node->replica, &status);
     bool wait = status.raft.role == RAFT_LEADER && rt_loop_now(node->loop) < node->transfer_end_ns;
     if (wait)
-        rt_timer_after(timer, TRANSFER_LOOK_MS * RT_NS_PER_MS);
+        rt_timer_at(timer, node->transfer_end_ns);
     else
         rt_defer(node->loop, &node->part_closed);
 }
@@ -345,11 +347,11 @@ static void transfer_look(struct rt_timer *timer) {
 void meta_node_close(struct meta_node *node, struct rt_task *closed) {
     assert(!node->closed);
     node->closed = closed;
-    rt_timer_init(&node->transfer_timer, node->loop, transfer_look, "meta.transfer");
+    rt_timer_init(&node->transfer_timer, node->loop, transfer_review, "meta.transfer");
     node->transfer_end_ns = rt_loop_now(node->loop) + TRANSFER_MS * RT_NS_PER_MS;
     bool leaves = !meta_replica_transfer(node->replica, 0);
     if (leaves)
-        rt_timer_after(&node->transfer_timer, TRANSFER_LOOK_MS * RT_NS_PER_MS);
+        rt_timer_after(&node->transfer_timer, 0);
     else
         rt_defer(node->loop, &node->part_closed);
 }
