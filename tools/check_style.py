@@ -5,6 +5,7 @@ layout. Fails the build.   check_style.py [ROOT [MEMORY]]
 MEMORY is a file that keeps which files had no finding."""
 
 import functools
+import itertools
 import re
 import sys
 from pathlib import Path
@@ -70,6 +71,12 @@ PRIVATE_WORDS = {
     "companion": ("staging topic", ()),
     "sight": ("decision or view", ()),
 }
+
+# The interval of a poll, and the names that hide one if the interval is short
+POLL = re.compile(r"\b(\w*POLL_(?:MS|US|S)|\w*poll_ns) = \d")
+HIDDEN_POLL = re.compile(r"\b(\w*(?:CHECK|LOOK|WATCH)(?:_GAP)?_MS) = (\d+) *[,}\n]")
+HIDDEN_POLL_MS_MAX = 250
+POLL_REASON = re.compile(r"// Polled because \w")
 
 CALL = re.compile(r"(?<![\w.>])([A-Za-z_]\w*)\s*\(")
 # The same in the reversed text, where a search skips from one parenthesis to the next.
@@ -146,6 +153,27 @@ def check_private_words(source, report):
         for match in re.finditer(rf"(?<![a-z]){word}(e?s)?(?![a-z])", lowered):
             report.error(source.path, source.line_of(match.start()),
                          f"'{match.group()}' in a name: use the field's usual term, such as {usual}")
+
+
+def has_poll_reason(source, line):
+    """Whether the constant's own comment, or one in the lines just above it, gives the reason."""
+    *above, own = source.text.split("\n")[:line]
+    comments = itertools.takewhile(lambda text: text.lstrip().startswith("//"), reversed(above))
+    return any(POLL_REASON.search(text) for text in (own, *comments))
+
+
+def check_polls(source, report):
+    if source.is_test:
+        return
+    for match in matches(POLL, source.code, "POLL_", "poll_ns"):
+        line = source.line_of(match.start())
+        if not has_poll_reason(source, line):
+            report.error(source.path, line, f"{match.group(1)}: wait for the event, or say why "
+                         "there is none in a comment that begins '// Polled because '")
+    for match in matches(HIDDEN_POLL, source.code, "CHECK_", "LOOK_", "WATCH_"):
+        if int(match.group(2)) <= HIDDEN_POLL_MS_MAX:
+            report.error(source.path, source.line_of(match.start()), f"{match.group(1)} is a "
+                         "poll: wait for the event, or end the name in POLL_MS")
 
 
 def check_protocol_names(source, report):
@@ -334,6 +362,7 @@ def check_content(source, report):
     check_threads(source, report)
     check_words(source, report)
     check_private_words(source, report)
+    check_polls(source, report)
     check_protocol_names(source, report)
     check_layout(source, report)
     check_guard(source, report)

@@ -14,7 +14,9 @@
 
 #define CONTENT RT_BYTES_LITERAL("A broker has tried this place. This object may be deleted.\n")
 
-enum { TIMEOUT_MS = 2000, STEP_MS = 10000, GIVEN_UP_MS = 50 };
+enum { TIMEOUT_MS = 2000, STEP_MS = 10000 };
+// Polled because a store does not report the requests that follow those that were given up.
+enum { GIVEN_UP_POLL_MS = 50 };
 enum { OFFLOAD, BACKUPS, PLACES };
 static const unsigned kinds[PLACES] = {BROKER_OFFLOAD_PLACE, BROKER_BACKUP_PLACE};
 
@@ -240,7 +242,7 @@ static void step_run(struct store_trial_state *self) {
 // A step may have several requests.
 static void limit_fire(struct rt_timer *timer) {
     struct store_trial_state *self = rt_container_of(timer, struct store_trial_state, limit);
-    rt_timer_after(timer, GIVEN_UP_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, GIVEN_UP_POLL_MS * RT_NS_PER_MS);
     object_store_give_up(self->places[self->at].store);
 }
 

@@ -6,7 +6,9 @@
 #include "broker/health/findings.h"
 #include "broker/names/topic.h"
 
-enum { ELECTION_MS = 3000, ELECTION_POLL_MS = 100, RETRY_MS = 1000 };
+enum { ELECTION_MS = 3000, RETRY_MS = 1000 };
+// Polled because the brokers and their leader are facts of a survey, which has to be repeated.
+enum { ELECTION_POLL_MS = 100 };
 enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };
 
 #define V2 "/admin/v2/"

@@ -13,6 +13,7 @@
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
 
+// Polled because the close of the pair only sets a flag for the requests that run.
 enum { CLOSING_POLL_MS = 250 };
 
 // Lies in the arena of its request.

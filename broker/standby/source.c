@@ -19,7 +19,10 @@
 #include "broker/storage/offload/custody_record.h"
 #include "proto/bookkeeper/underreplication.h"
 
-enum { PAGE_BYTES = 4 << 20, HOLD_MS = 5000, SILENCE_MS = 30000, MARKERS_MS = 20 };
+enum { PAGE_BYTES = 4 << 20, HOLD_MS = 5000, SILENCE_MS = 30000 };
+// Polled because other brokers remove their markers, and the listing sets no watch for so short a
+// wait.
+enum { MARKERS_POLL_MS = 20 };
 // The standby is silent while it compares a whole cut with its own nodes, so each node adds time.
 enum { SILENCE_NS_PER_NODE = 100000 };
 
@@ -338,7 +341,7 @@ static void on_markers(struct meta_record_op *op, rt_err err) {
     self->is_final = err || !op->name_count;
     if (self->is_final) return instance_read(self);
     self->waits = AT_PAUSE;
-    rt_timer_after(&self->pause, MARKERS_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->pause, MARKERS_POLL_MS * RT_NS_PER_MS);
 }
 
 static bool is_stopping(const struct source *self) {

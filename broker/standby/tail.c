@@ -13,7 +13,10 @@
 #include "broker/storage/offload/storage.h"
 #include "broker/storage/offload/tiered.h"
 
-enum { READ_ENTRIES = 1024, POLL_MS = 250 };
+enum { READ_ENTRIES = 1024 };
+// Polled because the close of the pair only sets a flag, and each further step needs its own
+// cancel.
+enum { POLL_MS = 250 };
 enum { STORE_TIMEOUT_MS = 10000 };  // less than a relay to the leader waits
 
 struct reading {

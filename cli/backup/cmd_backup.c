@@ -15,7 +15,9 @@
 #include "runtime/text/time_text.h"
 
 // Behind a load balancer, a broker may not have seen the run yet.
-enum { POLL_FIRST_MS = 20, POLL_MS = 500, PROGRESS_MS = 2000, UNSEEN_MS = 5000 };
+enum { POLL_FIRST_MS = 20, PROGRESS_MS = 2000, UNSEEN_MS = 5000 };
+// Polled because the backup runs in a broker, whose REST API has no call that waits.
+enum { POLL_MS = 500 };
 
 struct backup_flags {
     struct admin_access access;

@@ -10,6 +10,7 @@
 #include "runtime/text/time_text.h"
 
 #define NAME "restore status"
+// Polled because the restore runs in the brokers, whose REST API has no call that waits.
 enum { POLL_MS = 1000 };
 
 struct status_flags {

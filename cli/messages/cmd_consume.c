@@ -274,13 +274,14 @@ static void on_txn_ended(struct pulsar_txn *txn, bool has_ended) {
 
 // A message that arrives ends the pause. The promised one may be delayed, or held back.
 static void more_known(struct client_more *more, client_result result, bool has_more) {
-    enum { ASK_AGAIN_MS = 20 };
+    // Polled because the broker does not report that a promised message will not come.
+    enum { MORE_POLL_MS = 20 };
     struct consume *consume = rt_container_of(more, struct consume, more);
     consume->is_asking = false;
     if (consume->is_closing) return;
     if (!result && !has_more) return finish(consume, CLI_OK);
     if (!rt_timer_is_armed(&consume->pace))
-        rt_timer_after(&consume->pace, ASK_AGAIN_MS * RT_NS_PER_MS);
+        rt_timer_after(&consume->pace, MORE_POLL_MS * RT_NS_PER_MS);
 }
 
 static void message_show(struct consume *consume, const struct client_message *message) {

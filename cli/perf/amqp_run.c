@@ -3,7 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { WATCH_MS = 100 };
+// Polled because a server that makes no progress causes no event.
+enum { PROGRESS_POLL_MS = 100 };
 
 static uint64_t missing_count(const struct perf_amqp_run *run) {
     return run->expected > run->received.count ? run->expected - run->received.count : 0;
@@ -67,7 +68,7 @@ static void on_watch(struct rt_timer *timer) {
     uint64_t now_ns = rt_loop_now(run->load.loop);
     if (!lacks_answers && !missing_count(run)) run->progress_ns = now_ns;
     if (now_ns < run->progress_ns + run->config.timeout_s * RT_NS_PER_S)
-        return rt_timer_after(timer, WATCH_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, PROGRESS_POLL_MS * RT_NS_PER_MS);
     pulsar_complain("perf amqp", "no %s came for %" PRIu64 " s; --timeout sets this time",
                     lacks_answers ? "answer" : "missing message", run->config.timeout_s);
     run->has_failed = true;
@@ -139,7 +140,7 @@ void perf_amqp_start(struct perf_load *load) {
     rt_timer_init(&run->end, load->loop, on_end, "perf amqp end");
     rt_timer_init(&run->pace, load->loop, on_pace, "perf amqp pace");
     rt_timer_after(&run->report, run->config.report_s * RT_NS_PER_S);
-    rt_timer_after(&run->watch, WATCH_MS * RT_NS_PER_MS);
+    rt_timer_after(&run->watch, PROGRESS_POLL_MS * RT_NS_PER_MS);
     run->progress_ns = run->connected.since_ns = rt_loop_now(load->loop);
     run->scenario->open(run);
     run->clients = rt_alloc_zero(run->client_count, sizeof(*run->clients));

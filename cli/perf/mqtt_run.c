@@ -5,7 +5,8 @@
 
 #include "cli/shared/pulsar_run.h"
 
-enum { WATCH_MS = 100 };
+// Polled because a server that makes no progress causes no event.
+enum { PROGRESS_POLL_MS = 100 };
 
 static uint64_t missing_count(const struct perf_mqtt_run *run) {
     return run->expected > run->received.count ? run->expected - run->received.count : 0;
@@ -72,7 +73,7 @@ static void on_watch(struct rt_timer *timer) {
     uint64_t since_ns = later(later(run->waiting_since_ns, run->connected.last_ns),
                               later(run->published.last_ns, run->received.last_ns));
     if (now_ns < since_ns + run->config->timeout_s * RT_NS_PER_S)
-        return rt_timer_after(timer, WATCH_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, PROGRESS_POLL_MS * RT_NS_PER_MS);
     pulsar_complain("perf mqtt", "no %s for %" PRIu64 " s; --timeout sets this time",
                     lacks_answers ? "connection or publish was accepted" : "missing message came",
                     run->config->timeout_s);
@@ -136,7 +137,7 @@ void perf_mqtt_start(struct perf_mqtt_run *run) {
     rt_timer_init(&run->watch, run->loop, on_watch, "perf mqtt watch");
     rt_timer_init(&run->end, run->loop, on_end, "perf mqtt end");
     rt_timer_after(&run->report, run->config->report_s * RT_NS_PER_S);
-    rt_timer_after(&run->watch, WATCH_MS * RT_NS_PER_MS);
+    rt_timer_after(&run->watch, PROGRESS_POLL_MS * RT_NS_PER_MS);
     run->waiting_since_ns = rt_loop_now(run->loop);
     run->connected.since_ns = run->received.since_ns = run->waiting_since_ns;
     run->scenario->open(run);

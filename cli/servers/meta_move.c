@@ -16,7 +16,11 @@
 #include "runtime/host.h"
 #include "runtime/real/real.h"
 
-enum { FOLLOW_MS = 100, LOCK_MS = 20, PATH_SIZE = 4096, ZOOKEEPER_BUFFER_SIZE = 0xfffff };
+enum { PATH_SIZE = 4096, ZOOKEEPER_BUFFER_SIZE = 0xfffff };
+// Polled because another process holds the lock.
+enum { LOCK_POLL_MS = 20 };
+// Polled because ZooKeeper, another process, appends to the files.
+enum { FOLLOW_POLL_MS = 100 };
 
 struct move {
     const char *command;  // "meta import" or "meta export"
@@ -236,7 +240,7 @@ static rt_err import_open(struct move *move, const struct meta_import_options *o
     if (err == RT_ELOCKED) notice_print(move, "ending the process that follows");
     while (err == RT_ELOCKED) {
         err = meta_import_interrupt_now(move->machine, options->data_dir, &move->why);
-        cli_pause_now(move->machine, LOCK_MS);
+        cli_pause_now(move->machine, LOCK_POLL_MS);
         if (!err) err = meta_import_open_now(move->machine, options, import, &move->why);
     }
     return err;
@@ -248,7 +252,7 @@ static rt_err import_follow(struct move *move, struct meta_import *import) {
     if (!err) printf("geminga meta import is following zxid=0x%" PRIx64 "\n", (uint64_t)zxid);
     fflush(stdout);
     while (!err) {
-        cli_pause_now(move->machine, FOLLOW_MS);
+        cli_pause_now(move->machine, FOLLOW_POLL_MS);
         err = meta_import_follow_now(import, &zxid, &move->why);
     }
     return err == RT_ECANCELED ? RT_OK : err;

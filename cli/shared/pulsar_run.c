@@ -12,7 +12,9 @@
 #include "runtime/text_file.h"
 #include "runtime/tls/tls_failure.h"
 
-enum { TROUBLE_POLL_MS = 100, TROUBLE_S = 2, TROUBLE_AGAIN_S = 10 };
+enum { TROUBLE_S = 2, TROUBLE_AGAIN_S = 10 };
+// Polled because the client library retries by itself, and has no callback for a failed attempt.
+enum { TROUBLE_POLL_MS = 100 };
 
 void pulsar_complain(const char *command, const char *format, ...) {
     char text[5 << 10];  // more than a broker gives as a reason

@@ -7,7 +7,8 @@
 #include "proto/zookeeper/zookeeper_path.h"
 
 enum {
-    CHECK_MS = 100,    // between looks at the connection while operations wait
+    // Polled because the client does not announce that its connection is lost or back.
+    CONNECTION_POLL_MS = 100,
     TIMEOUT_MS = 5000  // a change waits so long for the service, which outlasts an election
 };
 
@@ -118,7 +119,8 @@ static struct mirror_call *call_new(struct meta_mirror *mirror, struct meta_reco
     call->arguments.path = rt_buf_bytes(&call->path);
     call->arguments.data = rt_buf_bytes(&call->data);
     rt_list_init(&call->waiting);
-    if (rt_list_is_empty(&mirror->calls)) rt_timer_after(&mirror->check, CHECK_MS * RT_NS_PER_MS);
+    if (rt_list_is_empty(&mirror->calls))
+        rt_timer_after(&mirror->check, CONNECTION_POLL_MS * RT_NS_PER_MS);
     rt_list_push_back(&mirror->calls, &call->link);
     op->mounted = call;
     op->cancel = call_cancel;
@@ -221,7 +223,7 @@ static void calls_check(struct rt_timer *timer) {
             change_send(call);
         }
     }
-    if (!rt_list_is_empty(&mirror->calls)) rt_timer_after(timer, CHECK_MS * RT_NS_PER_MS);
+    if (!rt_list_is_empty(&mirror->calls)) rt_timer_after(timer, CONNECTION_POLL_MS * RT_NS_PER_MS);
 }
 
 // THE MOUNT

@@ -16,8 +16,8 @@ static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_
 // is used up. The credit covers a party that was only unlucky with the kernel's scheduler.
 static const uint64_t long_work_ns = 2 * RT_NS_PER_MS, credit_ns = 8 * RT_NS_PER_MS;
 static const uint64_t use_check_ns = 20 * RT_NS_PER_MS, use_lasts_ns = 3 * RT_NS_PER_S;
-// Room in a share depends on all other shares, so no single release could announce it.
-static const uint64_t memory_check_ns = 5 * RT_NS_PER_MS;
+// Polled because room in a share depends on all other shares, so no release can announce it.
+static const uint64_t memory_poll_ns = 5 * RT_NS_PER_MS;
 // The log names an account whose queue for memory has not been empty for a while.
 static const uint64_t report_after_ns = 2 * RT_NS_PER_S, report_every_ns = 60 * RT_NS_PER_S;
 enum { YIELDS_PER_MILLION = 20000 };
@@ -128,7 +128,7 @@ static void timer_update(struct rt_account_loop *place) {
     if (!rt_list_is_empty(&place->queues[RT_WAITS_TURN]))
         timer_advance(place, place->paid_ns > credit_ns ? place->paid_ns - credit_ns : 0);
     else if (!rt_list_is_empty(&place->queues[RT_WAITS_MEMORY]))
-        timer_advance(place, rt_loop_now(place->timer.loop) + memory_check_ns);
+        timer_advance(place, rt_loop_now(place->timer.loop) + memory_poll_ns);
     else
         rt_timer_cancel(&place->timer);
 }

@@ -15,7 +15,8 @@ enum {
     STALL_DEFAULT_MS = 30000,
     FIELDS_MAX = 64 << 10,
     IDLE_MS = 10000,  // without any request, after which all connections are closed
-    POLL_MS = 1000    // while requests are in flight; libcurl wakes up for its own timers
+    // Polled because a transfer that stalls causes no event. libcurl wakes up for its own timers.
+    POLL_MS = 1000
 };
 
 // CURLOPT_PROTOCOLS, for libcurl before 7.85. Later headers warn of its name.

@@ -130,7 +130,9 @@ void rt_process_exit_after(unsigned seconds, int status, const char *line) {
 
 // CHILDREN. A child prints to a file in memory, so it never waits for its parent.
 
-enum { CHILD_POLL_MS = 10, CHILD_TIMED_OUT = 124 };
+enum { CHILD_TIMED_OUT = 124 };
+// Polled because waitpid has no time limit.
+enum { CHILD_POLL_MS = 10 };
 
 void rt_child_start(struct rt_child *child, unsigned limit_s, int (*run)(const void *argument),
                     const void *argument) {

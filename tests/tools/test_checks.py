@@ -366,6 +366,25 @@ class Unused(Tree):
 class Style(Tree):
     tool = "check_style.py"
 
+    def test_poll_says_why_it_has_no_event(self):
+        reason = "// Polled because another process\n// holds the lock.\n"
+        for constant in ("enum { POLL_MS = 5 };\n", "enum { A = 1, LOCK_POLL_MS = 500 };\n",
+                         "static const uint64_t lock_poll_ns = 5 * RT_NS_PER_MS;\n"):
+            with self.subTest(constant=constant):
+                self.assert_violation("broker/a.c", constant, 1, "'// Polled because '")
+                self.assert_violation("broker/a.c", "// Often.\n" + constant, 2, "Polled because")
+                self.assert_violation("broker/a.c", reason + "enum { B = 1 };\n" + constant, 4,
+                                      "Polled because")
+                self.assert_clean("broker/a.c", reason + constant)
+        self.assert_clean("broker/a.c", "enum { POLL_MS = 5 };  // Polled because it is a file.\n")
+        self.assert_clean("tests/unit/a.c", "enum { POLL_MS = 5 };\n")
+
+    def test_short_check_is_named_as_a_poll(self):
+        for name in ("CHECK_MS", "RECHECK_MS", "CHECK_GAP_MS", "CLOSE_LOOK_MS", "WATCH_MS"):
+            with self.subTest(name=name):
+                self.assert_violation("broker/a.c", f"enum {{ {name} = 250 }};\n", 1, "is a poll")
+        self.assert_clean("broker/a.c", "enum { CHECK_MS = 1000, DISK_CHECK_MS = 60 * 1000 };\n")
+
     def test_banned_everywhere(self):
         for call in ("strcpy(a, b)", "strcat(a, b)", "sprintf(a, b)", "vsprintf(a, b, c)",
                      "gets(a)", "strtok(a, b)", "alloca(4)", "setjmp(a)", "strncpy(a, b, 1)"):

@@ -192,7 +192,8 @@ static struct meta_client *damage_client(struct meta_damage_sender *sender) {
 
 // DOUBT begins only at a start. The registration shows it until no shard has it any more.
 
-enum { DOUBT_INTERVAL_MS = 250 };
+// Polled because the doubt is a flag in the store of each shard, on other loops.
+enum { DOUBT_POLL_MS = 250 };
 
 static void doubt_read(struct bookie_visit *visit, struct bookie_shard *shard) {
     if (shard->store && (bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_IN_DOUBT))
@@ -203,7 +204,7 @@ static void doubt_visited(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     if (node->closed || node->has_failed) return;
     if (node->has_seen_doubt || !node->served)
-        return rt_timer_after(&node->doubt_timer, DOUBT_INTERVAL_MS * RT_NS_PER_MS);
+        return rt_timer_after(&node->doubt_timer, DOUBT_POLL_MS * RT_NS_PER_MS);
     node->is_in_doubt = false;
     info_publish(node);
 }
@@ -218,7 +219,7 @@ static void doubt_look(struct rt_timer *timer) {
 static void doubt_follow(struct bookie_node *node) {
     node->is_in_doubt = true;
     rt_timer_init(&node->doubt_timer, node->loop, doubt_look, "bookie.doubt");
-    rt_timer_after(&node->doubt_timer, DOUBT_INTERVAL_MS * RT_NS_PER_MS);
+    rt_timer_after(&node->doubt_timer, DOUBT_POLL_MS * RT_NS_PER_MS);
 }
 
 // STARTING

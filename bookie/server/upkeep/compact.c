@@ -7,7 +7,9 @@
 
 enum {
     TENTHS = 10,  // thousandths in a percent
-    RETIREMENT_WAIT_MS = 100,
+    // Polled because a retirement advances only when the store is asked, and may need several
+    // flushes.
+    RETIREMENT_POLL_MS = 100,
     RETIREMENT_WAITS_MAX = 600,
     UNREADABLE_MAX = 8  // files that cannot be read; then this run ends
 };
@@ -73,7 +75,7 @@ static void retirement_check(struct rt_timer *timer) {
         rt_container_of(timer, struct bookie_compactor, retirement);
     if (++compactor->retirement_waits < RETIREMENT_WAITS_MAX &&
         bookie_store_retirement_advance(compactor->options->store))
-        return rt_timer_after(timer, RETIREMENT_WAIT_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, RETIREMENT_POLL_MS * RT_NS_PER_MS);
     pass_start(compactor);
 }
 

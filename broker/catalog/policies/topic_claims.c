@@ -2,7 +2,9 @@
 
 #include "runtime/accounts/quota.h"
 
-enum { CLAIM_POLL_MS = 50, CLAIM_TIMEOUT_MS = 6000 };
+enum { CLAIM_TIMEOUT_MS = 6000 };
+// Polled because a quota is a counter that all loops share, and it keeps no waiters.
+enum { CLAIM_POLL_MS = 50 };
 
 const char broker_tenant_has_no_topics[] = "The tenant's limit of topics would be exceeded";
 

@@ -7,7 +7,9 @@
 #include "broker/storage/log/intent.h"
 #include "broker/storage/log/pages/pages.h"
 
-enum { PAUSES_MAX = 50, PAUSE_MS = 100 };
+enum { PAUSES_MAX = 50 };
+// Polled because any broker may delete the objects, and only the absence of many records shows it.
+enum { DELETION_POLL_MS = 100 };
 
 // A record that is still to be looked at.
 struct look {
@@ -53,7 +55,8 @@ static void pause_fire(struct rt_timer *timer) {
 }
 
 static void objects_await(struct namespace_objects *self) {
-    if (self->pauses++ < PAUSES_MAX) return rt_timer_after(&self->pause, PAUSE_MS * RT_NS_PER_MS);
+    if (self->pauses++ < PAUSES_MAX)
+        return rt_timer_after(&self->pause, DELETION_POLL_MS * RT_NS_PER_MS);
     admin_refuse(&self->owner->topic.call, 503,
                  "Offloaded objects of %s/%s are not deleted yet, and need the credentials of its "
                  "offload policy. Repeat the deletion later. To leave the objects in their store, "

@@ -13,7 +13,10 @@
 #include "broker/topic/entry.h"
 
 enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, TIMEOUT_MS = 4000 };
-enum { COMPARISON_POLL_MS = 10, COMPARISON_POLLS = 200 };
+enum { COMPARISON_POLLS = 200 };
+// Polled because each namespace compares with each other cluster on its own, and nothing reports
+// the end of the last comparison.
+enum { COMPARISON_POLL_MS = 10 };
 // What is read of one backlog, and of all on a loop. The rest is estimated from that.
 enum { SAMPLE_ENTRIES = 1000, SAMPLE_BYTES = 2 << 20, LOOP_BYTES = 64 << 20 };
 

@@ -17,7 +17,8 @@
 #include "broker/storage/objects/control.h"
 #include "broker/topic/topic.h"
 
-enum { SPACE_WAIT_MS = 1 };
+// Polled because the bookies' answers about their disks only update the client's table.
+enum { SPACE_POLL_MS = 1 };
 
 struct copy_add {
     struct ledger_add add;
@@ -192,7 +193,7 @@ static void piece_next(struct rt_timer *timer) {
     if (self->reader.entry == self->entries)
         return ledger_close(self->open.ledger, &self->close, on_closed);
     const rt_err err = space_check(self);
-    if (err == RT_EAGAIN) return rt_timer_after(timer, SPACE_WAIT_MS * RT_NS_PER_MS);
+    if (err == RT_EAGAIN) return rt_timer_after(timer, SPACE_POLL_MS * RT_NS_PER_MS);
     if (err) return copy_end(self, err);
     if (!backup_note_find(self->note, self->reader.entry, &self->piece) ||
         self->piece.size > BACKUP_PIECE_BYTES_MAX)

@@ -7,7 +7,9 @@ enum {
     JOB_WORK = 200,
     SMALL_NAMES = 100,
     UNREAD_MAX = 4 << 20,
-    WAIT_MS = 5,
+    // Polled because a job waits for any of memory, room in its output and readable rules, and a
+    // release of memory is not announced.
+    JOBS_POLL_MS = 5,
 };
 
 static bool has_room(const struct topic_job *job) {
@@ -48,7 +50,7 @@ static void jobs_run(struct rt_timer *timer) {
         struct rt_fair_queue_member *turn = rt_fair_queue_next(&server->jobs);
         has_advanced |= job_run(rt_container_of(turn, struct topic_job, turn), &work);
     }
-    if (server->jobs.groups) rt_timer_after(timer, has_advanced ? 0 : WAIT_MS * RT_NS_PER_MS);
+    if (server->jobs.groups) rt_timer_after(timer, has_advanced ? 0 : JOBS_POLL_MS * RT_NS_PER_MS);
     server->conn_count--;
     broker_server_maybe_closed(server);
 }

@@ -7,7 +7,9 @@
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
-enum { ADDS_MAX = 500, ADD_BYTES_MAX = 8 << 20, BUSY_MS = 20 };
+enum { ADDS_MAX = 500, ADD_BYTES_MAX = 8 << 20 };
+// Polled because other ledgers fill the bookies' queues, and the client does not announce room.
+enum { ROOM_POLL_MS = 20 };
 
 static struct ledger_client *ledgers_of(const struct broker_compaction_output *self) {
     return self->topic->topics->storage->context.ledgers;
@@ -169,7 +171,7 @@ void broker_compaction_output_add(struct broker_compaction_output *self, struct 
     if (err) rt_free(add);
     if (err == RT_EBUSY) {
         self->busy = rt_slice_hold(entry);
-        return rt_timer_after(&self->retry, BUSY_MS * RT_NS_PER_MS);
+        return rt_timer_after(&self->retry, ROOM_POLL_MS * RT_NS_PER_MS);
     }
     self->err = err;
     if (err) return;

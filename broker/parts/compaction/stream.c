@@ -7,7 +7,9 @@
 
 // A megabyte of compressed batches takes up to 100 ms, and no producer can publish during a turn.
 // So a turn ends after TURN_MESSAGES.
-enum { COUNT_MAX = 1000, BYTES_MAX = 1 << 20, WAIT_MS = 20, TURN_MESSAGES = 500 };
+enum { COUNT_MAX = 1000, BYTES_MAX = 1 << 20, TURN_MESSAGES = 500 };
+// Polled because parts wake only subscriptions when they have decided about an entry.
+enum { DECISION_POLL_MS = 20 };
 
 static void next(struct broker_compaction_stream *self);
 
@@ -60,7 +62,7 @@ static bool offer(struct broker_compaction_stream *self, const struct managed_en
     enum broker_dispatch_decision decision =
         is_in_log ? decision_of(self, entry) : BROKER_DISPATCH_SEND;
     if (decision == BROKER_DISPATCH_WAIT) {
-        rt_timer_after(&self->retry, WAIT_MS * RT_NS_PER_MS);
+        rt_timer_after(&self->retry, DECISION_POLL_MS * RT_NS_PER_MS);
         return false;
     }
     if (decision == BROKER_DISPATCH_DEFER) {

@@ -31,7 +31,8 @@ enum {
     CATCH_UP_ENTRIES_MAX = 10000,
     CATCH_UP_ROUNDS_MAX = 16,  // or after this many rounds, if producers outrun the count
     PROGRESS_SAVE_MS = 2000,   // of a long count, so that the next owner need not repeat it
-    DRAIN_CHECK_MS = 5,
+    // Polled because no hook runs at the end of a trim, or of an append that is no publish.
+    DRAIN_POLL_MS = 5,
     RETRY_MS = 1000,
     REFINE_MS = 10000  // after a page could not be read
 };
@@ -241,7 +242,7 @@ static void catch_up(struct broker_offsets *self) {
     self->holds_publishes |=
         last - known <= CATCH_UP_ENTRIES_MAX || ++self->survey_rounds > CATCH_UP_ROUNDS_MAX;
     self->survey_goal = last;
-    rt_timer_after(&self->timer, known == last ? DRAIN_CHECK_MS * RT_NS_PER_MS : 0);
+    rt_timer_after(&self->timer, known == last ? DRAIN_POLL_MS * RT_NS_PER_MS : 0);
 }
 
 // A shadow topic learns the offsets from the entries of its source, and stores nothing.
@@ -290,7 +291,7 @@ static void step_run(struct broker_offsets *self) {
     if (is_shadow(self)) return source_follow(self);
     // The first count must not include a ledger that is just being dropped (thinning.h).
     if (topic->trimming && !broker_offsets_are_recorded(topic))
-        return rt_timer_after(&self->timer, DRAIN_CHECK_MS * RT_NS_PER_MS);
+        return rt_timer_after(&self->timer, DRAIN_POLL_MS * RT_NS_PER_MS);
     if (!self->is_known) return catch_up(self);
     if (self->wants_save) return save_start(self);
     if (broker_offsets_lack_start(self)) broker_offsets_survey_older(self, on_surveyed);

@@ -6,7 +6,9 @@
 #include "broker/storage/log/readers/scan.h"
 #include "broker/topic/chunks.h"
 
-enum { STEP_MAX = 500, AGAIN_MS = 1000, PENDING_MS = 5 };
+enum { STEP_MAX = 500, AGAIN_MS = 1000 };
+// Polled because the topic keeps no waiters for the end of a trim.
+enum { TRIM_POLL_MS = 5 };
 enum { KNOWN_MAX = 2048 };            // messages; then the older half is forgotten
 enum { SEARCH_BYTES_MAX = 1 << 30 };  // a chunk that lies further back counts as missing
 
@@ -124,7 +126,7 @@ static void range_scan(struct chunk_check *self) {
 }
 
 enum broker_publish_decision chunk_check_postpone(struct chunk_check *self) {
-    if (!self->is_searching) rt_timer_after(&self->again, PENDING_MS * RT_NS_PER_MS);
+    if (!self->is_searching) rt_timer_after(&self->again, TRIM_POLL_MS * RT_NS_PER_MS);
     self->is_searching = true;
     return BROKER_PUBLISH_WAIT;
 }

@@ -14,7 +14,10 @@
 #include "runtime/log.h"
 
 enum { SENDER_TIMEOUT_MS = 15000, ANSWER_TIMEOUT_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
-enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000, CLOSE_AGAIN_MS = 100 };
+enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000 };
+// Polled because no hook runs when a producer has answered its last publish, which may be a refused
+// one.
+enum { CLOSE_POLL_MS = 100 };
 enum { QUESTION = 0, YES = 1, LATE = 2, PAYLOAD_SIZE = 9 };
 
 struct copies {
@@ -137,7 +140,7 @@ static void closing_fire(struct rt_timer *timer) {
             broker_topic_produced(producer);
             producer->events->closed(producer);
         } else {
-            rt_timer_after(timer, CLOSE_AGAIN_MS * RT_NS_PER_MS);
+            rt_timer_after(timer, CLOSE_POLL_MS * RT_NS_PER_MS);
         }
     }
 }

@@ -185,7 +185,8 @@ void service_consumer_seek(struct service_consumer *consumer, const struct broke
 // THE LAST MESSAGE, with its index in its batch. Readers compare it with the messages that they
 // have.
 
-enum { LAST_WAIT_MS = 20 };         // while the outcome of its transaction is not known
+// Polled because the outcome of a transaction wakes only subscriptions.
+enum { OUTCOME_POLL_MS = 20 };
 enum { LAST_REJECTED_MAX = 1000 };  // entries that are passed because a filter rejects them
 
 struct last_request {
@@ -273,7 +274,7 @@ static void on_last_read(struct managed_backward_read *read, const struct manage
     enum broker_dispatch_decision decision =
         facts.is_marker ? BROKER_DISPATCH_SKIP : broker_txn_decision(topic, entry, &facts);
     if (decision == BROKER_DISPATCH_WAIT)
-        return rt_timer_after(&self->retry, LAST_WAIT_MS * RT_NS_PER_MS);
+        return rt_timer_after(&self->retry, OUTCOME_POLL_MS * RT_NS_PER_MS);
     if (decision == BROKER_DISPATCH_SKIP) return last_read(self, read->ordinal - 1);
     struct broker_subscription *subscription = request_find_subscription(&self->request);
     const uint32_t deleted =

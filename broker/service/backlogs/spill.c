@@ -15,7 +15,8 @@ enum {
     LEDGER_BYTES = 64 << 20,
     LEDGERS_MIN = 4,  // at the limit of bytes, so that a part can be deleted
     READ_BYTES = 1 << 20,
-    BUSY_MS = 20,
+    // Polled because other ledgers fill the bookies' queues, and the client does not announce room.
+    ROOM_POLL_MS = 20,
     IDLE_MS = 1000  // The open ledger is kept so long after its last page, for the next one.
 };
 
@@ -188,7 +189,7 @@ static void entries_add(struct broker_spill *self) {
     if (self->is_closed) self->write.err = RT_ECANCELED;
     while (!self->write.err && self->write.adds < ADDS_MAX && (parts[0].size || parts[1].size)) {
         rt_err err = entry_add(self, &parts[!parts[0].size]);
-        if (err == RT_EBUSY) return rt_timer_after(&self->write.pause, BUSY_MS * RT_NS_PER_MS);
+        if (err == RT_EBUSY) return rt_timer_after(&self->write.pause, ROOM_POLL_MS * RT_NS_PER_MS);
         self->write.err = err;
     }
     if (!self->write.adds) write_end(self, self->write.err);

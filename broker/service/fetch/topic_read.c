@@ -8,8 +8,10 @@
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
 // A read takes a turn of the loop, in which producers can add thousands of small entries.
 enum { TAIL_COUNT_MAX = 4096 };
-// A fetch that holds entries, or waits for memory, looks at the memory this often.
-enum { MEMORY_CHECK_MS = 100, MEMORY_TIMEOUT_MS = 1000 };
+enum { MEMORY_TIMEOUT_MS = 1000 };
+// Polled because a budget does not report that it has become scarce. It runs while a fetch holds
+// entries or waits for memory.
+enum { MEMORY_POLL_MS = 100 };
 
 static struct broker_topic_read *read_of(struct broker_reader *reader) {
     return rt_container_of(reader, struct broker_topic_read, reader);
@@ -242,7 +244,7 @@ static void step_run(struct rt_flush *flush) {
     if (reader->is_blocked && !fetched->count && broker_cut_chunks_are_sought(self->topic, &err))
         return;
     bool checks = fetched->count || rt_account_is_waiting(&reader->memory_wait);
-    uint64_t check_ns = checks ? now_ns + MEMORY_CHECK_MS * RT_NS_PER_MS : UINT64_MAX;
+    uint64_t check_ns = checks ? now_ns + MEMORY_POLL_MS * RT_NS_PER_MS : UINT64_MAX;
     if (now_ns < self->deadline_ns && !has_enough(self))
         return rt_timer_at(&self->timer,
                            check_ns < self->deadline_ns ? check_ns : self->deadline_ns);

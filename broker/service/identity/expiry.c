@@ -4,12 +4,13 @@
 #include "broker/auth/known_users.h"
 
 enum { WAIT_MAX_S = 3600 };  // The wall clock may be set meanwhile.
-enum { REVOKED_CHECK_MS = 100 };
+// Polled because the owner may ignore `expired` while it is busy, and does not say when that ends.
+enum { REVOKED_POLL_MS = 100 };
 
 static void expiry_arm(struct broker_expiry *expiry) {
     uint64_t wait_ns = broker_auth_refresh_ms(expiry->auth) * RT_NS_PER_MS;
     if (expiry->is_revoked) {
-        wait_ns = REVOKED_CHECK_MS * RT_NS_PER_MS;
+        wait_ns = REVOKED_POLL_MS * RT_NS_PER_MS;
     } else if (expiry->is_prompt) {
         uint64_t now_s = broker_auth_now_s(expiry->auth);
         uint64_t left_s = expiry->expires_s > now_s ? expiry->expires_s - now_s : 1;

@@ -17,7 +17,10 @@
 
 // An act of durable leases looks this often, and this many times, whether the backlog has been
 // read.
-enum { STEP_MS = 5, STEPS_MAX = 400 };
+enum { STEPS_MAX = 400 };
+// Polled because a queue wakes its waiters for free messages, not when its reading has reached an
+// offset or the end.
+enum { READ_POLL_MS = 5 };
 
 static struct broker_subscription *subscription_find(const struct lease_act *self) {
     return broker_topic_subscription(self->wait.topic, self->order.subscription);
@@ -90,7 +93,7 @@ static void on_wait_ended(struct rt_timer *timer) {
     struct lease_act *self = rt_container_of(timer, struct lease_act, timer);
     if (!lease_queue_is_dry(self->queue) && !self->queue->table.counts[LEASE_FREE] &&
         self->steps++ < STEPS_MAX)
-        return rt_timer_after(timer, STEP_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, READ_POLL_MS * RT_NS_PER_MS);
     rt_list_remove(&self->waiter.link);
     on_woken(&self->waiter, false);
 }
@@ -188,7 +191,7 @@ static void single_settle(struct lease_act *self, struct broker_subscription *su
     if (!err || lease_queue_reaches(queue, claim.offset)) return settlement_store(self, queue);
     if (self->is_canceled || self->steps++ == STEPS_MAX)
         return act_refuse(self, BROKER_REASON_STORAGE, "The message has not been read again yet");
-    rt_timer_after(&self->timer, STEP_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->timer, READ_POLL_MS * RT_NS_PER_MS);
 }
 
 // THE START, from the last step to the first

@@ -15,8 +15,13 @@
 #include "runtime/machine.h"
 
 // All brokers and gateways close the connections of a lost password within this time.
-enum { CLOSING_MS = 2000, CLOSING_STEP_MS = 100 };
-enum { KEEPER_STEP_MS = 50, KEEPER_WAITS_MAX = 600 };
+enum { CLOSING_MS = 2000 };
+// Polled because a stop only sets a flag for the jobs that run.
+enum { STOP_POLL_MS = 100 };
+enum { KEEPER_WAITS_MAX = 600 };
+// Polled because the keeper of a replicated right works in the background, and only a repeated
+// request shows its result.
+enum { KEEPER_POLL_MS = 50 };
 // A bucket with more entries than this forgets the removals that are older than KEPT_DAYS.
 enum { CROWDED_BUCKET = 1024, KEPT_DAYS = 30 };
 enum { TENANT_DEPTH = 1, DEPTH_MAX = 3 };  // Names of the first version have a cluster, too.
@@ -44,8 +49,8 @@ static bool is_removed(const struct edit_job *self, const char *role) {
 static void closing_step(struct rt_timer *timer) {
     struct edit_job *self = rt_container_of(timer, struct edit_job, closing);
     if (self->job.management->is_stopping) return (void)edit_job_refuse(self, RT_ECANCELED);
-    self->waited_ms += CLOSING_STEP_MS;
-    if (self->waited_ms < CLOSING_MS) return rt_timer_after(timer, CLOSING_STEP_MS * RT_NS_PER_MS);
+    self->waited_ms += STOP_POLL_MS;
+    if (self->waited_ms < CLOSING_MS) return rt_timer_after(timer, STOP_POLL_MS * RT_NS_PER_MS);
     // Another cluster, or a broker that does not know the mark, may have replaced it.
     for (size_t i = 0; i < self->removal_count; i++) {
         const struct broker_user *user;
@@ -62,7 +67,7 @@ static void closing_step(struct rt_timer *timer) {
 static void closing_await(struct edit_job *self, manage_fn *closed) {
     self->closed = closed;
     rt_timer_init(&self->closing, self->job.service->loop, closing_step, "manage.user_closing");
-    rt_timer_after(&self->closing, CLOSING_STEP_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->closing, STOP_POLL_MS * RT_NS_PER_MS);
 }
 
 // SHARED RIGHTS. If another cluster has removed the user, a namesake may have rights already.
@@ -92,7 +97,7 @@ static bool keeper_await(struct edit_job *self, manage_fn *again) {
     self->awaits_keeper = false;
     self->closed = again;
     rt_timer_init(&self->closing, self->job.service->loop, keeper_step, "manage.user_rights");
-    rt_timer_after(&self->closing, KEEPER_STEP_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->closing, KEEPER_POLL_MS * RT_NS_PER_MS);
     return true;
 }
 

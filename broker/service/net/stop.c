@@ -3,7 +3,10 @@
 
 #include "broker/service/net/state.h"
 
-enum { TICK_MS = 10, PER_TICK_MIN = 10 };
+enum { PER_TICK_MIN = 10 };
+// Polled because each protocol has its own test of an idle connection. The polls also spread the
+// closing of connections over time.
+enum { DRAIN_POLL_MS = 10 };
 
 static void count_down(struct broker_net *net) {
     assert(net->awaited > 0);
@@ -67,7 +70,7 @@ static void on_tick(struct rt_timer *timer) {
     struct broker_net_loop *home = rt_container_of(timer, struct broker_net_loop, stop.tick);
     const struct broker_net *net = home->net;
     if (has_work(home) && !(net->is_graceful && drain_continue(home)))
-        return rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, DRAIN_POLL_MS * RT_NS_PER_MS);
     if (!net->is_graceful || !net->options.protocol->drain_end)
         return loop_report(&home->stop.task);
     rt_task_init(&home->stop.task, loop_report, "net.drained");
@@ -81,7 +84,7 @@ static void loop_stop(struct rt_task *task) {
     if (!home->owner) return loop_report(task);
     if (!home->net->is_graceful && has_work(home)) conns_close(home);
     home->stop.per_tick =
-        home->conn_count / (size_t)(options->drain_spread_ms / TICK_MS + 1) + PER_TICK_MIN;
+        home->conn_count / (size_t)(options->drain_spread_ms / DRAIN_POLL_MS + 1) + PER_TICK_MIN;
     home->stop.end_ns = rt_loop_now(home->loop) + options->drain_ms * RT_NS_PER_MS;
     rt_timer_init(&home->stop.tick, home->loop, on_tick, "net.stop");
     on_tick(&home->stop.tick);

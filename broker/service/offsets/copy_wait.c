@@ -1,6 +1,8 @@
 #include "broker/service/offsets/copy_wait.h"
 
-enum { SMALL_BYTES = 16 << 10, CHECK_MS = 50, TIMEOUT_MS = 1000 };
+enum { SMALL_BYTES = 16 << 10, TIMEOUT_MS = 1000 };
+// Polled because a small copy may fit while memory is tight, when the account's queue stands still.
+enum { ROOM_POLL_MS = 50 };
 
 // Reads stop when memory is tight, and copies only when it is exceeded, so most reads are not in
 // vain. The entries and the rest of their slabs do not count, or a large one would wait for itself.
@@ -21,7 +23,7 @@ static void on_check(struct rt_timer *timer) {
     const bool has_room =
         broker_copy_has_room(rt_flight_budget(timer->loop, wait->account), wait->bytes);
     if (!has_room && rt_loop_now(timer->loop) < wait->end_ns)
-        return rt_timer_after(timer, CHECK_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
     rt_account_wait_cancel(&wait->memory);
     wait->done(wait, has_room);
 }
@@ -29,7 +31,7 @@ static void on_check(struct rt_timer *timer) {
 void broker_copy_wait_start(struct broker_copy_wait *wait, struct rt_loop *loop) {
     wait->end_ns = rt_loop_now(loop) + TIMEOUT_MS * RT_NS_PER_MS;
     rt_timer_init(&wait->timer, loop, on_check, "service.copy_wait");
-    rt_timer_after(&wait->timer, CHECK_MS * RT_NS_PER_MS);
+    rt_timer_after(&wait->timer, ROOM_POLL_MS * RT_NS_PER_MS);
     rt_account_await_memory(wait->account, loop, &wait->memory, on_memory);
 }
 

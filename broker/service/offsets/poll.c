@@ -4,8 +4,9 @@
 
 #include "broker/service/offsets/worker.h"
 
-// A round that holds entries while it waits for more looks this often whether memory is scarce.
-enum { HOLD_CHECK_MS = 100 };
+// Polled because a budget does not report that it has become scarce. It runs while a round holds
+// entries and waits for more.
+enum { HOLD_POLL_MS = 100 };
 
 struct broker_poll {
     struct broker_service *service;
@@ -69,7 +70,7 @@ static void round_continue(struct broker_poll *poll) {
         if (!poll->visits) round_end(poll);
         return;
     }
-    uint64_t check_ns = rt_loop_now(poll->service->loop) + HOLD_CHECK_MS * RT_NS_PER_MS;
+    uint64_t check_ns = rt_loop_now(poll->service->loop) + HOLD_POLL_MS * RT_NS_PER_MS;
     if (poll->has_advanced)
         rt_timer_at(&poll->wait, check_ns < poll->deadline_ns ? check_ns : poll->deadline_ns);
     workers_visit(poll, false);

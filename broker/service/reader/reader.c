@@ -7,7 +7,8 @@
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
 
-enum { ALLOWANCE_WAIT_MS = 20 };
+// Polled because an allowance is a count that several readers share, and it keeps no waiters.
+enum { ALLOWANCE_POLL_MS = 20 };
 
 // THE TOPIC
 
@@ -156,7 +157,7 @@ static uint64_t pause_ns(struct broker_reader *self) {
     if (wait_ns) self->throttled_until_ns = rt_loop_now(self->topic->loop) + wait_ns;
     if (wait_ns) return wait_ns;
     bool is_used_up = self->allowance && self->allowance->used_bytes >= self->allowance->max_bytes;
-    return is_used_up ? ALLOWANCE_WAIT_MS * RT_NS_PER_MS : 0;
+    return is_used_up ? ALLOWANCE_POLL_MS * RT_NS_PER_MS : 0;
 }
 
 // READING

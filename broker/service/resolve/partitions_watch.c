@@ -9,7 +9,10 @@
 #include "broker/records/partitions.h"
 #include "meta/client/records.h"
 
-enum { RETRY_MS = 1000, SUBSCRIPTIONS_WAIT_MS = 250, SUBSCRIPTIONS_ROUNDS_MAX = 240 };
+enum { RETRY_MS = 1000, SUBSCRIPTIONS_ROUNDS_MAX = 240 };
+// Polled because other brokers create the subscriptions of new partitions, and the follower's one
+// watch is on the topic's record.
+enum { SUBSCRIPTIONS_POLL_MS = 250 };
 
 struct partitions_follower {
     struct broker_partitions_watch *watch;  // NULL: it has ended
@@ -83,7 +86,7 @@ static void on_last_cursors(struct meta_record_op *op, rt_err err) {
     if (!self->watch) return round_end(self, 0);
     bool has_all = !err && subscription_count(op->names, op->name_count) >= self->subscriptions;
     if (has_all || ++self->waited_rounds >= SUBSCRIPTIONS_ROUNDS_MAX) return change_report(self);
-    round_end(self, SUBSCRIPTIONS_WAIT_MS);
+    round_end(self, SUBSCRIPTIONS_POLL_MS);
 }
 
 static void on_first_cursors(struct meta_record_op *op, rt_err err) {

@@ -5,7 +5,9 @@
 #include "broker/service/survey.h"
 #include "broker/storage/log/managed_stats.h"
 
-enum { LOADS_MAX = 64, DISKS_CHECK_MS = 5, DISKS_CHECKS_MAX = 200 };
+enum { LOADS_MAX = 64, DISKS_CHECKS_MAX = 200 };
+// Polled because the bookies' answers about their disks only update the client's table.
+enum { DISKS_POLL_MS = 5 };
 
 struct sizes_search {
     struct broker_sizes_query *query;
@@ -35,7 +37,7 @@ static void disks_check(struct rt_timer *timer) {
     struct ledger_disks disks = {0};
     if (ledgers_of(caller)) disks = ledger_client_disks(ledgers_of(caller));
     if (disks.is_awaited && search->disks_checks++ < DISKS_CHECKS_MAX)
-        return rt_timer_after(timer, DISKS_CHECK_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, DISKS_POLL_MS * RT_NS_PER_MS);
     search->query->disk_bytes = disks.total_bytes ? (int64_t)disks.total_bytes : -1;
     search->query->free_disk_bytes = disks.total_bytes ? (int64_t)disks.free_bytes : -1;
     search->query->done(search->query, search->sizes);

@@ -4,10 +4,10 @@
 #include "broker/service/rpc/stream.h"
 
 enum {
-    POLL_MS = 2000,     // then a POLL is answered without output
-    SILENCE_MS = 5000,  // then a client that has not polled again counts as gone
+    POLL_HOLD_MS = 2000,  // then a POLL is answered without output
+    SILENCE_MS = 5000,    // then a client that has not polled again counts as gone
 };
-static_assert(2 * POLL_MS < BROKER_REMOTE_TIMEOUT_MS, "an idle POLL does not time out");
+static_assert(2 * POLL_HOLD_MS < BROKER_REMOTE_TIMEOUT_MS, "an idle POLL does not time out");
 
 void broker_stream_refuse(struct broker_remote_request *request, const char *why) {
     broker_remote_answer(request, &(struct broker_refusal){BROKER_REASON_OTHER, why},
@@ -49,7 +49,7 @@ void broker_stream_server_serve(struct broker_stream_server *server,
         return call_reject(server, request, "A call of the stream has come twice or out of order");
     if (polls) {
         server->poll = request;
-        rt_timer_after(&server->timer, POLL_MS * RT_NS_PER_MS);
+        rt_timer_after(&server->timer, POLL_HOLD_MS * RT_NS_PER_MS);
         return broker_stream_server_wake(server);
     }
     if (!server->ops->receive(server, call->fragment))

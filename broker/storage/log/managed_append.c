@@ -3,7 +3,9 @@
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
 
-enum { ROOM_WAIT_MS = 10, FENCED_WAIT_MS = 200 };
+enum { FENCED_WAIT_MS = 200 };
+// Polled because other topics fill the bookies' queues, and the client does not announce room.
+enum { ROOM_POLL_MS = 10 };
 
 static struct managed_add *add_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_add, link);
@@ -138,7 +140,7 @@ static void on_added(struct ledger_add *ledger_add, rt_err err) {
 // Tries again when an append completes. If other topics have filled the bookies' queues, this topic
 // may have no append in flight, so a timer is needed.
 static void retry_when_bookies_have_room(struct managed_ledger *ledger) {
-    if (!ledger->sent_count) rt_timer_after(&ledger->retry, ROOM_WAIT_MS * RT_NS_PER_MS);
+    if (!ledger->sent_count) rt_timer_after(&ledger->retry, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 static bool may_send(const struct managed_ledger *ledger, uint64_t now_ms) {

@@ -9,7 +9,9 @@
 
 enum { CACHE_BYTES = 64 << 20, UPLOADS = 2 };
 // While closing, stores are given up after this time without a deletion.
-enum { GRACE_MS = 1000, GIVEN_UP_MS = 50 };
+enum { GRACE_MS = 1000 };
+// Polled because a store does not report the requests that follow those that were given up.
+enum { GIVEN_UP_POLL_MS = 50 };
 // How long a store retries a request.
 enum { UPLOAD_TIMEOUT_MS = 30000, READ_TIMEOUT_MS = 5000 };
 
@@ -280,7 +282,7 @@ static void grace_fire(struct rt_timer *timer) {
     storage->is_given_up |= storage->deleted_before == storage->counts.deleted;
     storage->deleted_before = storage->counts.deleted;
     if (!storage->is_given_up) return rt_timer_after(timer, GRACE_MS * RT_NS_PER_MS);
-    rt_timer_after(timer, GIVEN_UP_MS * RT_NS_PER_MS);  // for the requests that follow
+    rt_timer_after(timer, GIVEN_UP_POLL_MS * RT_NS_PER_MS);  // for the requests that follow
     for (struct offload_store *item = storage->stores; item; item = item->hh.next)
         object_store_give_up(item->store);
 }

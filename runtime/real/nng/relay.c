@@ -18,6 +18,7 @@ enum {
     PIECE_BYTES = 64 << 10,  // the largest frame, and the output at which a side is full
     GREETING_TIMEOUT_MS = 10000,
     MESSAGE_TIMEOUT_MS = 30000,
+    // Polled because on_drained follows only output that was full, and not when it is empty.
     END_POLL_MS = 20,
     MESSAGE_OVERHEAD = 256,
     HEAD_BYTES = RT_LOGIN_SMALL_BYTES - MESSAGE_OVERHEAD,

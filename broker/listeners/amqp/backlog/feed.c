@@ -8,7 +8,8 @@
 
 // A backlog recalls more entries of its former owner than can be under way.
 enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
-enum { ASKING_MS = 50 };
+// Polled because the backlog asks the other region, and gives its answer only to the next check.
+enum { SENDER_POLL_MS = 50 };
 enum { RETRY_MS = 1000, START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
 
 struct transfer {
@@ -129,7 +130,7 @@ static bool other_region_moves(struct amqp_feed *self, const struct broker_messa
     if (err == RT_ENOTFOUND) return false;
     if (err) {
         broker_subscriber_give_back(self->subscriber, &source->id);
-        rt_timer_after(&self->pause, (err == RT_EBUSY ? ASKING_MS : RETRY_MS) * RT_NS_PER_MS);
+        rt_timer_after(&self->pause, (err == RT_EBUSY ? SENDER_POLL_MS : RETRY_MS) * RT_NS_PER_MS);
     } else {
         broker_subscriber_ack(self->subscriber, &source->id, NULL);
     }

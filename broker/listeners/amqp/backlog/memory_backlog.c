@@ -9,7 +9,8 @@
 
 enum {
     STALL_MS = 30000,
-    ROOM_CHECK_MS = 20,  // Other queues do not report that they have freed memory.
+    // Polled because queues of other tenants and loops do not report that they have freed memory.
+    ROOM_POLL_MS = 20,
     CLOCK_CHECK_MS = 60000
 };
 
@@ -175,7 +176,7 @@ static void on_step(struct rt_task *task) {
     arrivals_decide(memory, now_ms);
     amqp_paging_check(memory);
     uint64_t wait_ms = delayed_release(memory, now_ms);
-    uint64_t wait_ms_max = memory_first(&memory->arriving) ? ROOM_CHECK_MS : CLOCK_CHECK_MS;
+    uint64_t wait_ms_max = memory_first(&memory->arriving) ? ROOM_POLL_MS : CLOCK_CHECK_MS;
     if (memory->delayed.count || memory_first(&memory->arriving)) {
         rt_timer_after(&memory->timer,
                        (wait_ms < wait_ms_max ? wait_ms : wait_ms_max) * RT_NS_PER_MS);

@@ -19,7 +19,8 @@ enum {
     QUEUE_DIVISOR = 8,  // A queue keeps this part of geminga.amqpMemoryQueuesBytes unwritten.
     WORTH_WRITING_BYTES = 64 << 10,
     REPLY_BYTES = 4 << 10,  // An empty queue takes so much beyond geminga.amqpMemoryQueuesBytes.
-    REVIEW_MS = 100,
+    // Polled because a budget does not report that it has become scarce.
+    SHORTAGE_POLL_MS = 100,
     IDLE_MS = 1000,
     RETRY_MS = 1000
 };
@@ -209,7 +210,7 @@ static bool is_worth_writing(const struct amqp_tenant *tenant, size_t bytes) {
 static void on_review(struct rt_timer *timer) {
     struct amqp_tenant *tenant = rt_container_of(timer, struct amqp_tenant, queues.review);
     if (!is_worth_writing(tenant, tenant->queues.unwritten_bytes)) return;
-    rt_timer_after(timer, REVIEW_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, SHORTAGE_POLL_MS * RT_NS_PER_MS);
     if (!tenant_is_short(tenant)) return;
     rt_list_each (node, &tenant->queues.holders) {
         struct memory_paging *paging = rt_container_of(node, struct memory_paging, holder_link);
@@ -235,7 +236,7 @@ void amqp_paging_check(struct memory_backlog *memory) {
     if (should_write(memory)) advance_later(memory);
     if (is_worth_writing(tenant, tenant->queues.unwritten_bytes) &&
         !rt_timer_is_armed(&tenant->queues.review))
-        rt_timer_after(&tenant->queues.review, REVIEW_MS * RT_NS_PER_MS);
+        rt_timer_after(&tenant->queues.review, SHORTAGE_POLL_MS * RT_NS_PER_MS);
 }
 
 // WRITING

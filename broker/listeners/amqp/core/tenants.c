@@ -8,7 +8,8 @@ enum {
     WORKER_BYTES_MIN = 1 << 20,
     // The workers of one kind on all loops take this part of the tenant's room.
     WORKER_DIVISOR = 4,
-    RECHECK_MS = 10  // Other tenants and loops do not report that they have freed memory.
+    // Polled because other tenants and loops do not report that they have freed memory.
+    ROOM_POLL_MS = 10
 };
 
 // CHARGES
@@ -56,7 +57,7 @@ static bool worker_has_room(const struct amqp_tenant *tenant, size_t bytes) {
 static void worker_wake(struct amqp_tenant *tenant, struct amqp_copy_worker *worker) {
     for (size_t bytes = worker->bytes; !rt_list_is_empty(&worker->waits);) {
         if (!worker_has_room(tenant, bytes))
-            return rt_timer_after(&tenant->recheck, RECHECK_MS * RT_NS_PER_MS);
+            return rt_timer_after(&tenant->recheck, ROOM_POLL_MS * RT_NS_PER_MS);
         struct amqp_copy_wait *wait =
             rt_container_of(rt_list_pop_front(&worker->waits), struct amqp_copy_wait, link);
         bytes += wait->size;

@@ -11,7 +11,9 @@
 #include "broker/listeners/amqp/queue/publishes.h"
 #include "broker/listeners/amqp/queue/readers.h"
 
-enum { LOG_LINES_PER_S = 10, DRAIN_MS = 4000, DRAIN_CHECK_MS = 5 };
+enum { LOG_LINES_PER_S = 10, DRAIN_MS = 4000 };
+// Polled because no count spans the dead letters of all queues. It runs only during a stop.
+enum { DRAIN_POLL_MS = 5 };
 
 static struct amqp_queue *queue_find(const struct amqp_server *server, uint64_t id) {
     struct amqp_queue *queue;
@@ -205,7 +207,7 @@ static void on_drain_check(struct rt_timer *timer) {
     const struct amqp_queue *busy = queues->by_id;
     while (busy && !amqp_dead_letters_are_under_way(busy)) busy = busy->hh.next;
     if ((busy || queues->handovers) && rt_loop_now(timer->loop) < queues->drain_end_ns)
-        rt_timer_after(timer, DRAIN_CHECK_MS * RT_NS_PER_MS);
+        rt_timer_after(timer, DRAIN_POLL_MS * RT_NS_PER_MS);
     else
         rt_defer(timer->loop, queues->drained);
 }

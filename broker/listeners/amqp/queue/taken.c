@@ -10,7 +10,9 @@ enum {
     // second.
     TAKEN_MIN = 32,
     TAKEN_USUAL = 2000,
-    ROOM_CHECK_MS = 100,
+    // Polled because the budget for state has no queue of waiters, unlike that for memory in
+    // flight.
+    ROOM_POLL_MS = 100,
     PREFETCH_IDLE_MS = 1000
 };
 // In the rank of a returned message: it follows the messages that went to the front.
@@ -212,7 +214,7 @@ bool amqp_taken_have_room(struct amqp_queue *queue) {
     const size_t count = HASH_COUNT(queue->taken.by_id);
     if (count < TAKEN_MIN || !rt_budget_is_tight(state)) return true;
     if (count < TAKEN_USUAL && rt_budget_admits(state, TAKEN_BYTES)) return true;
-    amqp_queue_wake_after(queue, ROOM_CHECK_MS);
+    amqp_queue_wake_after(queue, ROOM_POLL_MS);
     return false;
 }
 

@@ -11,7 +11,9 @@ enum {
     UNREAD_BYTES_MAX = 8 << 20,
     KEPT_BUFFER_MAX = 2048,
     BLOCKED_AFTER_MS = 1000,
-    CHECK_MS = 50
+    // Polled because room in a share of memory depends on all other shares, so no release can
+    // announce it.
+    ROOM_POLL_MS = 50
 };
 
 void amqp_pressure_charge(struct amqp_conn *conn, enum amqp_memory kind, size_t size) {
@@ -81,7 +83,7 @@ void amqp_pressure_note_publish(struct amqp_conn *conn) {
     if (conn->awaits_room || conn_has_room(conn)) return;
     conn->awaits_room = true;
     conn->room_wait_ns = amqp_conn_now(conn);
-    amqp_conn_check_by(conn, conn->room_wait_ns + CHECK_MS * RT_NS_PER_MS);
+    amqp_conn_check_by(conn, conn->room_wait_ns + ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 // MESSAGES WHOSE FRAMES ARE ARRIVING
@@ -175,5 +177,5 @@ void amqp_pressure_check(struct amqp_conn *conn) {
         conn->sheds = conn_may_block_itself(conn);
         amqp_pressure_steer(conn);
     }
-    amqp_conn_check_by(conn, amqp_conn_now(conn) + CHECK_MS * RT_NS_PER_MS);
+    amqp_conn_check_by(conn, amqp_conn_now(conn) + ROOM_POLL_MS * RT_NS_PER_MS);
 }

@@ -5,7 +5,9 @@
 #include "broker/service/documents/snapshot.h"
 #include "broker/service/rpc/brokers.h"
 
-enum { TICK_MS = 500, LISTENING_CHECK_MS = 10 };
+enum { TICK_MS = 500 };
+// Polled because the service does not announce its name, which it gets a moment after the start.
+enum { LISTENING_POLL_MS = 10 };
 
 // THE FOLDER
 
@@ -52,7 +54,7 @@ static void folder_open(struct amqp_keeper *keeper) {
     struct broker_service *service = keeper->server->service;
     broker_remote_own_name(service, &keeper->broker);
     if (!keeper->broker.size)
-        return rt_timer_after(&keeper->tick, LISTENING_CHECK_MS * RT_NS_PER_MS);
+        return rt_timer_after(&keeper->tick, LISTENING_POLL_MS * RT_NS_PER_MS);
     keeper->folder = broker_folder_open(service, keeper->vhost->model.space, AMQP_RECORD_PREFIX,
                                         &events, keeper);
     broker_folder_sync(keeper->folder);

@@ -14,7 +14,9 @@ enum {
     ITEM_BYTES = 384,
     HUGE_BYTES = 8 << 20,
     HUGE_PAUSE_NS_PER_BYTE = 120,
-    RETRY_MS = 5,  // Room in a share depends on all other shares, so no release announces it.
+    // Polled because room in a share of memory depends on all other shares, so no release can
+    // announce it. A reservation needs more than rt_account_await_memory waits for.
+    ROOM_POLL_MS = 5,
 };
 
 size_t kafka_request_bytes_max(const struct rt_loop *loop) {
@@ -115,7 +117,8 @@ static void reservations_retry(struct rt_timer *timer) {
             request->memory.wanted = 0;  // It only ends.
         if (reservation_take(request)) kafka_request_yield(request, request->memory.next);
     }
-    if (!rt_list_is_empty(&server->reservations)) rt_timer_after(timer, RETRY_MS * RT_NS_PER_MS);
+    if (!rt_list_is_empty(&server->reservations))
+        rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_step_fn *granted) {
@@ -130,7 +133,7 @@ bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_ste
     request->memory.next = granted;
     if (rt_list_is_empty(&server->reservations)) {
         rt_timer_init(&server->reservation_timer, server->loop, reservations_retry, "kafka.memory");
-        rt_timer_after(&server->reservation_timer, RETRY_MS * RT_NS_PER_MS);
+        rt_timer_after(&server->reservation_timer, ROOM_POLL_MS * RT_NS_PER_MS);
     }
     rt_list_push_back(&server->reservations, &request->memory.link);
     return false;

@@ -10,7 +10,9 @@ enum {
     // Each shard may copy a message. A large one waits for memory, but not for ever, since the page
     // that has it may be what takes the memory.
     LARGE_BYTES = 64 << 10,
-    MEMORY_WAIT_MS = 10,
+    // Polled because room in a share of memory depends on all other shares, so no release can
+    // announce it. The polls are counted, since the item goes on without room in the end.
+    MEMORY_POLL_MS = 10,
     MEMORY_WAITS_MAX = 100,
     BEHIND_MS = 1000,
     MISSES_MAX = 6,         // a former owner of the partition also finds a position behind its end
@@ -112,7 +114,7 @@ static bool item_awaits_memory(struct mqtt_tap *tap, const struct mqtt_item *ite
         tap->memory_waits = 0;
         return false;
     }
-    rt_timer_after(&tap->pause, MEMORY_WAIT_MS * RT_NS_PER_MS);
+    rt_timer_after(&tap->pause, MEMORY_POLL_MS * RT_NS_PER_MS);
     return true;
 }
 

@@ -13,7 +13,9 @@ enum {
     // Requests may take this part of the tenant's room, and so may reservations. The rest is for
     // the shards, the writers and the feed, which they wait for.
     ROOM_DIVISOR = 4,
-    CHECK_GAP_MS = 2,
+    // Polled because room in a share of memory depends on all other shares, so no release can
+    // announce it.
+    ROOM_POLL_MS = 2,
     SWEEP_GAP_MS = 1000,
     SILENCE_MS = 5000,  // of a device with a reservation, while others wait for one
     TIMEOUT_MS = 30000  // of a waiting device, while the tenant's memory is tight
@@ -138,7 +140,7 @@ static void on_check(struct rt_timer *timer) {
     if (!has_waiters_for_memory(room)) return;
     if (rt_loop_now(timer->loop) >= room->sweep_ns) sweep(room);
     rt_account_await_turn(room->input.account, timer->loop, &room->turn, waiters_resume);
-    rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 // Waiting connections come first. The last packets of a closed connection never wait.
@@ -147,7 +149,7 @@ static bool may_go_on(struct mqtt_conn *conn, enum mqtt_wait reason) {
     bool is_next = conn == room->resumed || rt_list_is_empty(&room->waiting[reason]);
     if ((is_next && has_room(room, reason)) || conn->net.is_closed) return true;
     rt_list_push_back(&room->waiting[reason], &conn->waiting);
-    if (!rt_timer_is_armed(&room->check)) rt_timer_after(&room->check, CHECK_GAP_MS * RT_NS_PER_MS);
+    if (!rt_timer_is_armed(&room->check)) rt_timer_after(&room->check, ROOM_POLL_MS * RT_NS_PER_MS);
     return false;
 }
 

@@ -8,7 +8,8 @@ enum {
     BYTES_PER_CONSUMER = 8 << 10,
     SHARE_BYTES_MAX = 256 << 10,
     ROOM_DIVISOR = 4,  // the part of the tenant's memory in flight that its groups may read ahead
-    CHECK_GAP_MS = 10,
+    // Polled because the limit moves with the memory that other tenants and loops use.
+    ROOM_POLL_MS = 10,
     SHED_AFTER_MS = 200
 };
 
@@ -77,7 +78,7 @@ static void room_check(struct rt_timer *timer) {
     if (rt_list_is_empty(&budget->waits)) return;
     if (budget->held_bytes > mqtt_budget_limit(budget)) {
         if (rt_loop_now(timer->loop) < budget->shed_at_ns)
-            return rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
+            return rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
         users_shed(budget);
     }
     rt_list_init(&due);
@@ -92,7 +93,7 @@ void mqtt_budget_await(struct mqtt_budget *budget, struct mqtt_budget_wait *wait
     if (!rt_list_is_linked(&wait->link)) rt_list_push_back(&budget->waits, &wait->link);
     if (rt_timer_is_armed(&budget->timer)) return;
     budget->shed_at_ns = rt_loop_now(budget->timer.loop) + SHED_AFTER_MS * RT_NS_PER_MS;
-    rt_timer_after(&budget->timer, CHECK_GAP_MS * RT_NS_PER_MS);
+    rt_timer_after(&budget->timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 // LIFE

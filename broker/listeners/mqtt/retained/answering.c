@@ -5,7 +5,10 @@
 #include "broker/listeners/mqtt/retained/questions.h"
 #include "broker/service/rpc/remote_wire.h"
 
-enum { ANSWER_BYTES = 1 << 20, ANSWER_COPIES = 2, MEMORY_WAIT_MS = 5, TAG_EPOCH_SHIFT = 44 };
+enum { ANSWER_BYTES = 1 << 20, ANSWER_COPIES = 2, TAG_EPOCH_SHIFT = 44 };
+// Polled because room in a share of memory depends on all other shares, so no release can announce
+// it. An answer also goes on when the others have ended while memory stays tight.
+enum { MEMORY_POLL_MS = 5 };
 
 struct item {
     struct mqtt_retained_question question;
@@ -131,7 +134,7 @@ static void items_select(struct rt_account_wait *turn) {
                                           .scratch = &retained->scratch};
     uint64_t now_ms = mqtt_retained_now_ms(retained);
     if (self->space->answer_count && rt_budget_is_tight(pages->budget))
-        return rt_timer_after(&self->retry, MEMORY_WAIT_MS * RT_NS_PER_MS);
+        return rt_timer_after(&self->retry, MEMORY_POLL_MS * RT_NS_PER_MS);
     while (self->selected < self->count && search.visits_left && self->bytes < ANSWER_BYTES)
         item_select(self, &self->items[self->selected++], &search, now_ms);
     if (!self->payloads.size) return answer_send(&self->load);

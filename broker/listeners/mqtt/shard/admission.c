@@ -8,7 +8,9 @@ enum {
     // The front of an unclaimed connection may still have its DISCONNECT, which cancels the will.
     // So a successor waits until the connection has been unclaimed for this time.
     CLAIM_TIMEOUT_MS = 2000,
-    CLAIM_CHECK_MS = 50,
+    // Polled because a connection waits for several things that keep no waiters: this broker's copy
+    // of the users, the shard's former owner, and the claim of an earlier connection.
+    CLAIM_POLL_MS = 50,
     LOGIN_TIMEOUT_MS = 2000,  // for a new password, which the front may know before this broker
     CLOCK_DOUBT_MS = 30000,   // the time of a CONNECT is off by its way, and by the skew of clocks
     SMALL_WILL_BYTES = 1024,  // a full shard still accepts this from a returning device
@@ -308,7 +310,7 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     const bool lacks_login = !login_confirm(admission);
     if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
                            admission->opened_ns + LOGIN_TIMEOUT_MS * RT_NS_PER_MS)
-        return rt_timer_after(&admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);
+        return rt_timer_after(&admission->check, CLAIM_POLL_MS * RT_NS_PER_MS);
     // The front's copy of the users or this broker's lags, so the device should try again.
     conn->answer.code = lacks_login ? PROTO_MQTT_SERVER_UNAVAILABLE : permission_refusal(conn);
     if (conn->answer.code) return mqtt_attachment_close(conn, conn->answer.code);
@@ -323,7 +325,7 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     if (conn->answer.code)
         mqtt_attachment_close(conn, conn->answer.code);
     else if (predecessor_may_act(conn->engine, session))
-        rt_timer_after(&conn->admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);
+        rt_timer_after(&conn->admission->check, CLAIM_POLL_MS * RT_NS_PER_MS);
     else
         admit(conn, session);
 }

@@ -145,7 +145,7 @@ void mqtt_delivering_watch(const struct mqtt_engine *engine, const struct mqtt_s
         served->has_exceeded_quota = true;
         rt_timer_after(&served->quota_timer, 0);
     } else if (!rt_timer_is_armed(&served->quota_timer)) {
-        rt_timer_after(&served->quota_timer, MQTT_QUOTA_CHECK_MS * RT_NS_PER_MS);
+        rt_timer_after(&served->quota_timer, MQTT_QUOTA_POLL_MS * RT_NS_PER_MS);
     }
 }
 

@@ -282,7 +282,8 @@ bool mqtt_delivering_is_full(const struct mqtt_engine *engine, const struct mqtt
 // Whether the session has to end if it is full.
 bool mqtt_delivering_lacks_room(const struct mqtt_session *session);
 // The inbox has grown, or was loaded. If it is full, `quota_timer` looks after it from now on.
-enum { MQTT_QUOTA_CHECK_MS = 200 };
+// Polled because the room for inboxes moves with the memory that other tenants and loops use.
+enum { MQTT_QUOTA_POLL_MS = 200 };
 void mqtt_delivering_watch(const struct mqtt_engine *engine, const struct mqtt_session *session);
 // Drops the oldest unsent items of a full inbox.
 void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session);

@@ -6,12 +6,15 @@ enum {
     ITEM_BYTES = MQTT_PAYLOAD_BYTES + sizeof(struct mqtt_inbox_item),
     INBOX_RESERVES = 4,     // full inboxes stop all publishers, so they have a larger reserve
     BLOCKING_RESERVES = 2,  // so many of these stop the feed
-    BLOCK_CHECK_MS = 100,
+    // Polled because the room for inboxes moves with the memory that other tenants and loops use.
+    BLOCK_POLL_MS = 100,
     SPARED_PUBLISHES_MAX = 100,
     WINDOW_MIN = 4,
     SENT_STEP_BYTES = 64 << 10,
     SENT_HOLD_MS = 20,  // until a front in this process has charged the output itself
-    CHECK_GAP_MS = 5,
+    // Polled because room in a share of memory depends on all other shares, so no release can
+    // announce it.
+    ROOM_POLL_MS = 5,
     // One step is still sent at these intervals while the memory in flight is tight, or used up.
     TIGHT_GAP_MS = 50,
     FULL_GAP_MS = 2000,
@@ -35,7 +38,7 @@ static void feed_block(struct mqtt_served_space *served) {
     struct mqtt_engine *engine = served->engine;
     const struct rt_bytes name = served->space->name;
     mqtt_feed_set_blocked(served->feed, true);
-    rt_timer_after(&served->block_timer, BLOCK_CHECK_MS * RT_NS_PER_MS);
+    rt_timer_after(&served->block_timer, BLOCK_POLL_MS * RT_NS_PER_MS);
     if (rt_log_allows(&engine->log_limit, MQTT_LISTENER))
         rt_log_warn(MQTT_LISTENER,
                     "routing waits: the tenant's memory is used up, and sessions have too many "
@@ -46,7 +49,7 @@ static void feed_block(struct mqtt_served_space *served) {
 static void block_check(struct rt_timer *timer) {
     struct mqtt_served_space *served =
         rt_container_of(timer, struct mqtt_served_space, block_timer);
-    rt_timer_after(timer, BLOCK_CHECK_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, BLOCK_POLL_MS * RT_NS_PER_MS);
     mqtt_space_charge(served);
     if (inboxes_overflow(served)) return;
     rt_timer_cancel(timer);
@@ -116,7 +119,7 @@ static void memory_check(struct rt_timer *timer) {
     served->page_bytes -= served->page_bytes / PAGE_DECAY;
     if (rt_budget_is_tight(budget) &&
         rt_loop_now(timer->loop) < served->step_ns + gap_ms * RT_NS_PER_MS)
-        return rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
+        return rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
     served->holds_deliveries = false;
     struct rt_list *first = rt_list_pop_front(&served->waiting);
     if (first) rt_list_push_back(&served->waiting, first);  // the devices take turns
@@ -134,7 +137,7 @@ static void sent_charge(struct mqtt_served_space *served) {
 void mqtt_attachment_await_memory(struct mqtt_attachment *conn) {
     struct rt_timer *timer = &conn->served->memory_timer;
     mqtt_attachment_await_space(conn);
-    if (!rt_timer_is_armed(timer)) rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
+    if (!rt_timer_is_armed(timer)) rt_timer_after(timer, ROOM_POLL_MS * RT_NS_PER_MS);
 }
 
 bool mqtt_attachment_can_take(struct mqtt_attachment *conn) {

@@ -32,7 +32,7 @@ static void session_evict(struct mqtt_served_space *served, struct mqtt_session 
 static void quota_check(struct rt_timer *timer) {
     struct mqtt_served_space *served =
         rt_container_of(timer, struct mqtt_served_space, quota_timer);
-    rt_timer_after(timer, MQTT_QUOTA_CHECK_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, MQTT_QUOTA_POLL_MS * RT_NS_PER_MS);
     if (!mqtt_space_has_rules(served)) return;
     mqtt_space_charge(served);
     if (!served->inboxes_are_full && !served->has_exceeded_quota) return;

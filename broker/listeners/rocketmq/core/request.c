@@ -71,11 +71,14 @@ void rocketmq_request_grow(struct rocketmq_request *request, size_t bytes) {
 
 // The waiting requests may be what fills the memory, so a few always go on.
 bool rocketmq_request_may_grow(struct rocketmq_request *request) {
-    enum { OVERDRAFT_BYTES = 1 << 20, RETRY_MS = 5 };
+    enum { OVERDRAFT_BYTES = 1 << 20 };
+    // Polled because room in a share of memory depends on all other shares, so no release can
+    // announce it. The request also goes on when an overdraft ends while memory stays tight.
+    enum { ROOM_POLL_MS = 5 };
     request->overdraws = rt_budget_is_tight(request->charge.budget);
     if (!request->overdraws || *request->conn->overdrawn_bytes < OVERDRAFT_BYTES) return true;
     request->conn->postponed = request;
-    rocketmq_conn_throttle(request->conn, RETRY_MS * RT_NS_PER_MS);
+    rocketmq_conn_throttle(request->conn, ROOM_POLL_MS * RT_NS_PER_MS);
     return false;
 }
 

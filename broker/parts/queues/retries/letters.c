@@ -8,7 +8,9 @@
 #include "broker/records/partitions.h"
 #include "broker/topic/events.h"
 
-enum { READ_COUNT = 100, READ_BYTES = 1 << 20, MOVES_MAX = 1000, TICK_MS = 200 };
+enum { READ_COUNT = 100, READ_BYTES = 1 << 20, MOVES_MAX = 1000 };
+// Polled because a target that takes no message causes no event.
+enum { PROGRESS_POLL_MS = 200 };
 // A call takes no further letters after CALL_S, and fails after TIMEOUT_S without a receipt.
 enum { CALL_S = 20, TIMEOUT_S = 15 };
 
@@ -300,7 +302,7 @@ static void tick_fire(struct rt_timer *timer) {
             self->err = rt_why_set(&self->call->why, RT_EUNREACHABLE, "%s takes no message: %s",
                                    target_name(target), queue_transfer_trouble(target->transfer));
     }
-    rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
+    rt_timer_after(timer, PROGRESS_POLL_MS * RT_NS_PER_MS);
     rt_flush_later(loop, &self->run);
 }
 

@@ -19,6 +19,7 @@
 enum {
     LOOK_S = 30,       // between looks at the target
     LOOK_AGAIN_S = 1,  // while something is wrong
+    // Polled because the sweeper does not report how far it has examined the log.
     SCAN_POLL_MS = 50,
     ACKS_PER_TICK_MS = 500,
     TICK_MAX_MS = 200

@@ -11,7 +11,9 @@
 
 enum {
     WRITE_MS = 1000,
-    CLOSE_LOOK_MS = 2,
+    // Polled because no hook runs at the end of an append that is no publish, such as a
+    // transaction's marker.
+    CLOSE_POLL_MS = 2,
     CLOSE_WAIT_MS = 500,       // for the last events of a topic that closes
     WRITE_BYTES = 128 << 10,   // events that are written without waiting for the timer
     EVENTS_BYTES = 768 << 10,  // events beyond this are dropped
@@ -381,8 +383,8 @@ static bool close_waits(const struct trace_history *self) {
 
 static void closing_fire(struct rt_timer *timer) {
     struct trace_history *self = rt_container_of(timer, struct trace_history, closing);
-    self->closing_ms += CLOSE_LOOK_MS;
-    if (close_waits(self)) return rt_timer_after(timer, CLOSE_LOOK_MS * RT_NS_PER_MS);
+    self->closing_ms += CLOSE_POLL_MS;
+    if (close_waits(self)) return rt_timer_after(timer, CLOSE_POLL_MS * RT_NS_PER_MS);
     history_finish(self);
     broker_topic_drop(self->part.topic);
 }
@@ -393,7 +395,7 @@ static void on_topic_close(struct broker_part *part, bool deletes) {
     if (!close_waits(self)) return history_finish(self);
     broker_topic_hold(part->topic);
     rt_timer_init(&self->closing, part->topic->loop, closing_fire, "broker.history_close");
-    rt_timer_after(&self->closing, CLOSE_LOOK_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->closing, CLOSE_POLL_MS * RT_NS_PER_MS);
 }
 
 static void destroy(struct broker_part *part) {

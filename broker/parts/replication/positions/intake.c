@@ -15,7 +15,9 @@
 enum {
     QUEUE_BYTES = 16 << 20,
     TURN_ENTRIES = 16384,  // runs and single acknowledgements
-    WAIT_MS = 100,
+    // Polled because a section waits for things that keep no waiters: a fenced subscription, its
+    // store of retries, or a log that could not be read.
+    SECTION_POLL_MS = 100,
     WAITS_MAX = 50  // of one section
 };
 
@@ -188,7 +190,7 @@ static bool has_time(struct intake *self) {
 // Returns false if the section has waited long enough.
 static bool pause_begin(struct intake *self) {
     bool waits = self->section.waits++ < WAITS_MAX;
-    if (waits) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
+    if (waits) rt_timer_after(&self->timer, SECTION_POLL_MS * RT_NS_PER_MS);
     return waits;
 }
 

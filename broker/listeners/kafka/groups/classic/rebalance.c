@@ -5,7 +5,7 @@
 #include "proto/kafka/errors.h"
 
 // Checks walk all members, so sessions that end close together are ended by one check.
-enum { CHECK_GAP_MS = 50 };
+enum { EXPIRY_GAP_MS = 50 };
 
 // SESSIONS AND HELD REQUESTS
 
@@ -188,8 +188,8 @@ void kafka_classic_advance(struct kafka_classic *group, uint64_t now_ms) {
         if (group->deadline_ms && group->deadline_ms <= now_ms) deadline_expire(group, now_ms);
         check_by(group, group->gathers_until_ms);
         check_by(group, group->deadline_ms);
-        if (group->check_ms && group->check_ms < now_ms + CHECK_GAP_MS)
-            group->check_ms = now_ms + CHECK_GAP_MS;
+        if (group->check_ms && group->check_ms < now_ms + EXPIRY_GAP_MS)
+            group->check_ms = now_ms + EXPIRY_GAP_MS;
     }
     joining_end_if_complete(group, now_ms);
 }
