@@ -1,4 +1,6 @@
 // How rules combine with grants and superusers, and what a change of them does to running clients.
+#include "broker/auth/origin_notes.h"
+#include "broker/auth/origins_wait.h"
 #include "broker/auth/tables/tables_private.h"
 #include "broker/service/identity.h"
 #include "broker/service/manage/table_edits.h"
@@ -270,6 +272,34 @@ Test(rules, a_denial_holds_for_a_dead_letter_topic_until_that_is_deleted) {
     cluster_pass_ms(1000);
     cr_expect(reads(&clients[0], "old", FULL("between"), "s"));
     cr_expect(!reads(&clients[1], "old", far, "s"));
+    end();
+}
+
+static struct {
+    struct broker_origins_wait wait;
+    unsigned questions;
+    bool is_stored;
+} origin;
+
+static void origin_ask(struct broker_origins_wait *wait) {
+    const struct broker_auth *auth = cluster_service(1, 1)->auth;
+    origin.questions++;
+    origin.is_stored = broker_origin_note(auth, RT_BYTES_LITERAL(FULL("a")),
+                                          RT_BYTES_LITERAL(FULL("graves")), false);
+    if (!origin.is_stored) broker_origins_await(auth, wait, origin_ask);
+}
+
+static void origin_start(void *argument) {
+    origin_ask(argument);
+}
+
+// Half a second of simulated time is too short for the timer that follows a failed edit.
+Test(rules, the_wait_for_an_origin_ends_when_it_is_stored) {
+    begin();
+    cluster_run(cluster_service(1, 1)->loop, origin_start, &origin.wait);
+    cluster_pass_ms(500);
+    cr_assert(origin.is_stored);
+    cr_assert_eq(origin.questions, 2);
     end();
 }
 
