@@ -84,7 +84,7 @@ struct managed_tenant {
     struct managed_cache_share share;
     struct rt_list caching;  // ledgers that may have cached entries
     struct rt_timer cache_check;
-    bool checks_rarely;  // `cache_check` was armed for a small cache
+    size_t check_sooner_bytes;  // a cache of this size makes `cache_check` fire sooner
 };
 
 struct managed_tail {

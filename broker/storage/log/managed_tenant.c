@@ -5,16 +5,15 @@
 // The caches are charged to the tenant, and idle topics must not keep its readers waiting.
 // Polled because a budget does not report that it has become tight.
 enum { CACHE_POLL_MS = 200 };
-// A small cache has little to give back, and is not worth waking an idle server for.
-enum { SMALL_CACHE_BYTES = 64 << 10, SMALL_CACHE_PERIODS = 5 };
-
-static bool has_small_cache(const struct managed_tenant *tenant) {
-    return tenant->share.bytes < SMALL_CACHE_BYTES;
-}
+// A cache that is a small part of the tenant's room has little to give back, and is not worth
+// waking an idle server for.
+enum { SMALL_CACHE_PARTS = 32, SMALL_CACHE_PERIODS = 5 };
 
 static void check_later(struct managed_tenant *tenant) {
-    tenant->checks_rarely = has_small_cache(tenant);
-    const uint64_t periods = tenant->checks_rarely ? SMALL_CACHE_PERIODS : 1;
+    const size_t small_bytes = rt_budget_room(tenant->share.budget) / SMALL_CACHE_PARTS;
+    const bool is_small = tenant->share.bytes < small_bytes;
+    const uint64_t periods = is_small ? SMALL_CACHE_PERIODS : 1;
+    tenant->check_sooner_bytes = is_small ? small_bytes : SIZE_MAX;
     rt_timer_at_tick(&tenant->cache_check, periods * CACHE_POLL_MS * RT_NS_PER_MS);
 }
 
@@ -39,7 +38,7 @@ void managed_tenant_note_cached(struct managed_ledger *ledger) {
     if (!ledger->is_caching) rt_list_push_back(&tenant->caching, &ledger->caching);
     ledger->is_caching = true;
     if (!rt_timer_is_armed(&tenant->cache_check) ||
-        (tenant->checks_rarely && !has_small_cache(tenant)))
+        tenant->share.bytes >= tenant->check_sooner_bytes)
         check_later(tenant);
 }
 
