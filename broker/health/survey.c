@@ -7,7 +7,9 @@
 #include "broker/names/topic.h"
 #include "runtime/backoff.h"
 
-enum { ELECTION_MS = 3000, ELECTION_POLL_MS = 100 };
+enum { ELECTION_MS = 3000 };
+// Polled because the brokers and their leader are facts of a survey, which has to be repeated.
+enum { ELECTION_POLL_MS = 100 };
 enum phase { PHASE_NEW, PHASE_BROKERS, PHASE_ALL, PHASE_RETRY, PHASE_REASONS };
 
 #define V2 "/admin/v2/"

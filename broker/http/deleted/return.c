@@ -10,8 +10,9 @@
 #include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
 #include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/backoff.h"
 
-enum { ORIGINS_PAUSE_MS = 10, ORIGINS_TRIES = 2000, GROUP_PAUSE_MS = 250, GROUP_TRIES = 40 };
+enum { GROUP_TRIES = 50 };
 enum { CLOCK_MARGIN_MS = 5000 };  // between a coordinator and the owner of a topic
 
 static const struct managed_context *context_of(const struct deleted_call *self) {
@@ -92,7 +93,7 @@ static void on_group(struct broker_remote_call *remote, const struct broker_refu
         (answer.data[0] == BROKER_MIRROR_CHANGED || answer.data[0] == BROKER_MIRROR_OUTDATED);
     // The coordinator may not have seen the topic yet.
     if (!has_offset && ++self->tries < GROUP_TRIES)
-        return pause_begin(self, group_next, GROUP_PAUSE_MS);
+        return pause_begin(self, group_next, RT_RETRY_SHORT.first_ms);
     if (refusal)
         return admin_refuse(&self->call, 503,
                             "The topic is back, but its groups may lack their offsets: %s. Repeat "
@@ -132,7 +133,7 @@ static void on_recalled(struct broker_remote_call *remote, const struct broker_r
     if (broker_mirror_offer(self->call.steps.service, &self->remote, &self->logs[self->at].target,
                             mirror_of(self), self->is_foreign, json_integer_value(offset_of(self))))
         return;
-    pause_begin(self, group_next, GROUP_PAUSE_MS);
+    pause_begin(self, group_next, RT_RETRY_SHORT.first_ms);
 }
 
 static bool group_recall(struct deleted_call *self, bool is_foreign) {
@@ -398,12 +399,13 @@ static bool origins_note(struct deleted_call *self, const struct broker_auth *au
            broker_origin_note(auth, self->former.full, self->target.full, false);
 }
 
-static void origins_await(struct rt_timer *timer) {
-    struct deleted_call *self = rt_container_of(timer, struct deleted_call, pause);
+static void origins_await(struct broker_origins_wait *wait) {
+    struct deleted_call *self = rt_container_of(wait, struct deleted_call, origins_wait);
     const struct broker_auth *auth = broker_topics_auth(self->call.site->topics);
     if (!goes_on(self, RT_OK)) return;
     if (!auth || origins_note(self, auth)) return schema_next(self);
-    if (++self->tries < ORIGINS_TRIES) return pause_begin(self, origins_await, ORIGINS_PAUSE_MS);
+    if (rt_loop_now(self->call.site->topics->loop) < self->origins_end_ns)
+        return broker_origins_await(auth, wait, origins_await);
     admin_refuse(&self->call, 503,
                  "The origins of the topic were not stored; see the broker's log");
 }
@@ -413,7 +415,10 @@ static void origins_await(struct rt_timer *timer) {
 
 static void on_name_held(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);
-    if (goes_on(self, self->release.path.size ? RT_OK : RT_ENOTFOUND)) origins_await(&self->pause);
+    self->origins_end_ns =
+        rt_loop_now(self->call.site->topics->loop) + BROKER_ORIGINS_TIMEOUT_S * RT_NS_PER_S;
+    if (goes_on(self, self->release.path.size ? RT_OK : RT_ENOTFOUND))
+        origins_await(&self->origins_wait);
 }
 
 static void on_claimed(struct admin_call *call, rt_err err) {

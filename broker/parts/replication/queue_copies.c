@@ -13,8 +13,11 @@
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 
-enum { SENDER_TIMEOUT_MS = 15000, ANSWER_TIMEOUT_MS = 10000, QUESTION_PAUSE_MAX_MS = 300000 };
-enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000, CLOSE_AGAIN_MS = 100 };
+enum { SENDER_TIMEOUT_MS = 15000, ANSWER_TIMEOUT_MS = 10000, REQUEST_INTERVAL_MAX_MS = 300000 };
+enum { LOST_MS = 10000, LOST_UNUSED_MS = 300000 };
+// Polled because no hook runs when a producer has answered its last publish, which may be a refused
+// one.
+enum { CLOSE_POLL_MS = 100 };
 enum { QUESTION = 0, YES = 1, LATE = 2, PAYLOAD_SIZE = 9 };
 
 struct copies {
@@ -137,7 +140,7 @@ static void closing_fire(struct rt_timer *timer) {
             broker_topic_produced(producer);
             producer->events->closed(producer);
         } else {
-            rt_timer_after(timer, CLOSE_AGAIN_MS * RT_NS_PER_MS);
+            rt_timer_after(timer, CLOSE_POLL_MS * RT_NS_PER_MS);
         }
     }
 }
@@ -290,7 +293,7 @@ bool queue_copies_are_unused(struct broker_topic *topic) {
         are_connected &= view.is_connected;
     }
     if (have_agreed || !are_connected || age_ms < self->pause_ms) return have_agreed;
-    if (self->pause_ms < QUESTION_PAUSE_MAX_MS) self->pause_ms += ANSWER_TIMEOUT_MS;
+    if (self->pause_ms < REQUEST_INTERVAL_MAX_MS) self->pause_ms += ANSWER_TIMEOUT_MS;
     self->question = rt_random_between(rt_loop_random(topic->loop), 1, INT64_MAX);
     self->asked_ns = now_ns;
     json_object_clear(self->agreed);

@@ -57,6 +57,7 @@ static void stop(struct shadow_replicator *self) {
     if (self->state == SHADOW_WAITING || self->state == SHADOW_STOPPING) return;
     self->state = SHADOW_STOPPING;
     rt_timer_cancel(&self->timer);
+    rt_account_wait_cancel(&self->memory_wait);
     entries_drop(self);
     self->is_stale = self->is_reading;
     rt_task_init(&self->stopped, on_stopped, "broker.shadow_stopped");
@@ -124,6 +125,10 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
 static const struct managed_scan_calls scan_calls = {
     .on_done = on_scanned, .keeps_entries = true, .is_shared = true};
 
+static void on_memory(struct rt_account_wait *wait) {
+    go_on(rt_container_of(wait, struct shadow_replicator, memory_wait));
+}
+
 static void go_on(struct shadow_replicator *self) {
     uint64_t last = broker_topic_last_readable(self->topic);  // before an open transaction
     if (self->state != SHADOW_STARTED || self->is_reading || self->is_closing) return;
@@ -134,7 +139,8 @@ static void go_on(struct shadow_replicator *self) {
     entries_drop(self);
     if (self->next > last) return;
     if (broker_topic_lacks_memory(self->topic, self->next))
-        return rt_timer_retry(&self->timer, RT_RETRY_SHORT);
+        return rt_account_await_memory(self->topic->account, self->topic->loop, &self->memory_wait,
+                                       on_memory);
     uint64_t left = last - self->next + 1;
     self->is_reading = true;
     managed_scan_once(&self->scan, self->topic->log, self->next,

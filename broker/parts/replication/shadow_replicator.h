@@ -11,6 +11,7 @@
 
 #include "broker/parts/replication/remote.h"
 #include "broker/storage/log/readers/scan.h"
+#include "runtime/account.h"
 
 struct shadow_replicator {
     struct rt_list link;         // of the topic's replicators
@@ -28,6 +29,7 @@ struct shadow_replicator {
     struct client_producer_owner events;
     struct rt_task stopped;
     struct rt_timer timer;
+    struct rt_account_wait memory_wait;
     struct rt_flush flush;
     uint64_t done, next;  // ordinals: the last one that was confirmed, the next to be read
     struct managed_scan scan;

@@ -11,7 +11,7 @@
 
 enum { STEP_TIMEOUT_MS = 30000, TRIES_MAX = 20, PATH_SIZE = 8192 };
 
-static const struct rt_backoff repeat_backoff = {.first_ms = 50, .max_ms = 200};
+
 
 // THE LIFE OF A REQUEST
 
@@ -144,8 +144,7 @@ bool broker_steps_repeat(struct broker_steps *steps, uint64_t end_ns, broker_ste
     if (rt_loop_now(loop) >= end_ns) return false;
     steps->job = again;
     steps->next = on_paused;
-    rt_timer_after(&steps->timer,
-                   rt_backoff_ns(repeat_backoff, ++steps->repeats, rt_loop_random(loop)));
+    rt_timer_backoff(&steps->timer, RT_RETRY_FAST, ++steps->repeats);
     return true;
 }
 

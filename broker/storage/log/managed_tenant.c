@@ -1,8 +1,21 @@
 // What the logs of one tenant share on a loop: their windows, and their part of the caches.
 #include "broker/storage/log/managed_internal.h"
+#include "runtime/tick.h"
 
 // The caches are charged to the tenant, and idle topics must not keep its readers waiting.
-enum { CACHE_CHECK_MS = 200 };
+// Polled because a budget does not report that it has become tight.
+enum { CACHE_POLL_MS = 200 };
+// A cache that is a small part of the tenant's room has little to give back, and is not worth
+// waking an idle server for.
+enum { SMALL_CACHE_PARTS = 32, SMALL_CACHE_PERIODS = 5 };
+
+static void check_later(struct managed_tenant *tenant) {
+    const size_t small_bytes = rt_budget_room(tenant->share.budget) / SMALL_CACHE_PARTS;
+    const bool is_small = tenant->share.bytes < small_bytes;
+    const uint64_t periods = is_small ? SMALL_CACHE_PERIODS : 1;
+    tenant->check_sooner_bytes = is_small ? small_bytes : SIZE_MAX;
+    rt_timer_at_tick(&tenant->cache_check, periods * CACHE_POLL_MS * RT_NS_PER_MS);
+}
 
 static void caches_check(struct rt_timer *timer) {
     struct managed_tenant *tenant = rt_container_of(timer, struct managed_tenant, cache_check);
@@ -16,7 +29,7 @@ static void caches_check(struct rt_timer *timer) {
             managed_read_cache_clear(ledger, false);
         }
     }
-    if (tenant->share.bytes) rt_timer_after(timer, CACHE_CHECK_MS * RT_NS_PER_MS);
+    if (tenant->share.bytes) check_later(tenant);
 }
 
 void managed_tenant_note_cached(struct managed_ledger *ledger) {
@@ -24,8 +37,9 @@ void managed_tenant_note_cached(struct managed_ledger *ledger) {
     if (!tenant) return;
     if (!ledger->is_caching) rt_list_push_back(&tenant->caching, &ledger->caching);
     ledger->is_caching = true;
-    if (!rt_timer_is_armed(&tenant->cache_check))
-        rt_timer_after(&tenant->cache_check, CACHE_CHECK_MS * RT_NS_PER_MS);
+    if (!rt_timer_is_armed(&tenant->cache_check) ||
+        tenant->share.bytes >= tenant->check_sooner_bytes)
+        check_later(tenant);
 }
 
 static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account *account) {

@@ -17,8 +17,9 @@
 #include "runtime/log.h"
 
 enum {
-    LOOK_S = 30,    // between looks at the target
+    LOOK_S = 30,       // between looks at the target
     RECHECK_S = 1,  // while something is wrong
+    // Polled because the sweeper does not report how far it has examined the log.
     SCAN_POLL_MS = 50,
     ACKS_PER_TICK_MS = 500,
     TICK_MAX_MS = 200

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_PARTS_QUEUES_TRACE_KEY_SEARCH_H
 
 #include "broker/storage/log/readers/scan.h"
+#include "broker/parts/queues/trace/chapter_log.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/search.h"
 
@@ -43,6 +44,7 @@ struct trace_key_search {
     struct broker_search time_search;
     struct managed_scan scan;
     struct rt_timer timer;
+    struct trace_log_wait load_wait;
     struct trace_lookup *lookups;
     unsigned lookup_count, lookup_at, lookups_pending;
     struct proto_ml_position unindexed;  // entries up to here are read, since their run is not
