@@ -11,8 +11,6 @@
 
 enum { STEP_TIMEOUT_MS = 30000, TRIES_MAX = 20, PATH_SIZE = 8192 };
 
-
-
 // THE LIFE OF A REQUEST
 
 static void release_if_idle(struct broker_steps *steps) {

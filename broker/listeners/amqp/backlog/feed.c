@@ -131,7 +131,9 @@ static bool other_region_moves(struct amqp_feed *self, const struct broker_messa
     if (err == RT_ENOTFOUND) return false;
     if (err) {
         broker_subscriber_give_back(self->subscriber, &source->id);
-        rt_timer_after(&self->pause, err == RT_EBUSY ? SENDER_POLL_MS * RT_NS_PER_MS : rt_retry_ns(self->pause.loop, RT_RETRY_NORMAL, 1));
+        rt_timer_after(&self->pause, err == RT_EBUSY
+                                         ? SENDER_POLL_MS * RT_NS_PER_MS
+                                         : rt_retry_ns(self->pause.loop, RT_RETRY_NORMAL, 1));
     } else {
         broker_subscriber_ack(self->subscriber, &source->id, NULL);
     }

@@ -17,7 +17,7 @@
 #include "runtime/log.h"
 
 enum {
-    LOOK_S = 30,       // between looks at the target
+    LOOK_S = 30,    // between looks at the target
     RECHECK_S = 1,  // while something is wrong
     // Polled because the sweeper does not report how far it has examined the log.
     SCAN_POLL_MS = 50,
