@@ -13,7 +13,7 @@
 // UNSURE LEDGERS may hold up a failover. So they go before the other ledgers, and have shorter
 // pauses. The doubt does not end before they have caught up with their other replicas.
 //
-// What fails is tried again, with pauses that grow to a minute. Private to bookie/server/upkeep.
+// What fails is tried again, with pauses that grow to 30 s. Private to bookie/server/upkeep.
 // Loop: the bookie's.
 #ifndef GEMINGA_BOOKIE_SERVER_UPKEEP_REPAIR_H
 #define GEMINGA_BOOKIE_SERVER_UPKEEP_REPAIR_H

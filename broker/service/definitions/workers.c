@@ -11,8 +11,6 @@
 #include "broker/topic/topic.h"
 #include "runtime/backoff.h"
 
-// Each key that is tried again lengthens the longest pause.
-
 enum phase { IDLE, LISTING, READING, STORING, APPLYING };
 
 struct worker {
@@ -63,6 +61,7 @@ static void key_note(struct worker *self, const char *key, bool is_explicit) {
 
 // ENDING THE WORK ON A KEY
 
+// Each key that is tried again lengthens the longest pause.
 static void retry_later(struct worker *self) {
     const struct rt_backoff policy =
         rt_backoff_for_many(RT_RETRY_SHORT, json_object_size(self->failed));

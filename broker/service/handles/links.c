@@ -14,11 +14,8 @@
 #include "runtime/machine.h"
 #include "runtime/backoff.h"
 
-// A topic that is away is tried at least this often. The wall clock may jump, so the expiry is
-// checked every minute.
+// The wall clock may jump, so the expiry is checked every minute.
 enum { EXPIRY_CHECK_S = 60 };
-
-// Many clients wait behind the broker itself.
 
 struct broker_link {
     UT_hash_handle hh;
@@ -150,6 +147,7 @@ static rt_err link_client_open(struct broker_link *link, const struct broker_han
         options.token = user->auth_data;
         options.auth_method = user->auth_method;
     }
+    // Many clients wait behind the broker itself, so it tries again sooner.
     options.backoff_max_ms = user->is_broker ? RT_RETRY_CONNECT.max_ms : RT_RETRY_SHORT.max_ms;
     options.ends_when_denied = true;
     options.local = link->local ? broker_local_interface(link->local) : NULL;

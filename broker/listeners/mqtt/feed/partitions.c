@@ -4,7 +4,6 @@
 #include "broker/service/queue_names.h"
 #include "runtime/backoff.h"
 
-// A topic without partitions has no record to watch, so a missing topic is looked for regularly.
 enum { ATTEMPT_GAP_MS = 100 };
 
 static void attempt_fail(struct mqtt_partitions *self, const char *why) {
@@ -82,6 +81,7 @@ static void on_resolved(struct broker_partitions_query *query, rt_err err) {
     self->state = err ? MQTT_TOPIC_MISSING : MQTT_TOPIC_FOUND;
     self->count = self->watch.partitions = err ? 0 : query->partitions;
     RT_IGNORE(rt_why_set(&self->failure, err, "%s", err ? "The topic does not exist" : ""));
+    // A topic without partitions has no record to watch, so a missing one is looked for regularly.
     if (err) rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
     if (self->count && !self->watch.changed) {
         self->watch.changed = on_grown;
