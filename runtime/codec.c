@@ -109,6 +109,13 @@ static bool plain_take(struct rt_bytes block, void *memory, size_t size) {
     return true;
 }
 
+size_t rt_lz4_expand_front(struct rt_bytes front, void *memory, size_t size) {
+    if (front.size > LZ4_MAX_INPUT_SIZE || size > LZ4_MAX_INPUT_SIZE) return 0;
+    int written = LZ4_decompress_safe_partial((const char *)front.data, memory, (int)front.size,
+                                              (int)size, (int)size);
+    return written > 0 ? (size_t)written : 0;
+}
+
 rt_err rt_codec_expand(enum rt_codec codec, struct rt_bytes block, void *memory,
                        size_t plain_size) {
     bool is_good = false;

@@ -25,5 +25,9 @@ size_t rt_codec_compress(enum rt_codec codec, struct rt_bytes plain, void *memor
 // Writes exactly plain_size bytes to `memory`. Returns RT_ECORRUPT when the block expands to any
 // other size.
 rt_err rt_codec_expand(enum rt_codec codec, struct rt_bytes block, void *memory, size_t plain_size);
+// Writes the first `size` bytes of an LZ4 block's content to `memory`. `front` is the block or a
+// beginning of it. Returns the number of bytes written, which is lower if `front` is too short or
+// damaged.
+size_t rt_lz4_expand_front(struct rt_bytes front, void *memory, size_t size);
 
 #endif

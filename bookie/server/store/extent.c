@@ -266,7 +266,7 @@ bool bookie_extent_find(const struct bookie_extent *extent, int64_t entry, struc
 bool bookie_extent_locate(struct rt_bytes front, int64_t entry, size_t *start, size_t *size) {
     struct bookie_extent extent;
     size_t index;
-    if (bookie_extent_head_decode(front, &extent.head) || extent.head.is_compressed) return false;
+    if (bookie_extent_head_decode(front, &extent.head)) return false;
     if (extent.head.first > INT64_MAX - UINT32_MAX) return false;  // a damaged id would overflow
     size_t bodies = bookie_extent_size(extent.head.count, 0, extent.head.has_gaps);
     extent.plain = rt_bytes_skip(front, BOOKIE_EXTENT_HEADER);

@@ -83,8 +83,8 @@ rt_err bookie_extent_open(struct rt_bytes stored, void *memory, struct bookie_ex
 int64_t bookie_extent_entry(const struct bookie_extent *extent, size_t index);
 struct rt_bytes bookie_extent_body(const struct bookie_extent *extent, size_t index);
 bool bookie_extent_find(const struct bookie_extent *extent, int64_t entry, struct rt_bytes *body);
-// Finds where an entry lies in an uncompressed extent, counted from its header. `front` has the
-// header and the tables, which are not verified. Returns false if they do not name such a place.
+// Finds where an entry lies in an unpacked extent, counted from its header. `front` has the header
+// and the unpacked tables, which are not verified. Returns false if they do not name such a place.
 bool bookie_extent_locate(struct rt_bytes front, int64_t entry, size_t *start, size_t *size);
 
 #endif

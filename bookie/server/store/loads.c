@@ -66,7 +66,8 @@ static void load_read_now(struct bookie_load *load) {
     if (load->single < 0)
         load->err =
             bookie_extent_read_now(handle, &load->location, load->slab->data, &load->extent);
-    else if (!bookie_single_read_now(handle, &load->location, load->single, &load->single_body))
+    else if (!bookie_single_read_now(handle, &load->location, load->single, &load->single_body,
+                                     &load->single_bytes))
         rt_buf_clear(&load->single_body);
 }
 
@@ -141,7 +142,7 @@ static void load_end(struct bookie_load *load) {
     if (load->err) {
         failure_log(load);
     } else if (load->single >= 0) {
-        store->stats.disk_read_bytes += load->single_body.size;
+        store->stats.disk_read_bytes += load->single_bytes;
     } else {
         store->stats.disk_read_bytes += BOOKIE_EXTENT_HEADER + load->location.stored_size;
         if (!load->is_covered) bookie_read_cache_add(&store->read_cache, &load->extent, load->slab);

@@ -24,6 +24,7 @@ struct bookie_load {
     size_t charge;
     struct bookie_extent extent;
     struct rt_buf single_body;  // empty: the extent has to be loaded after all
+    size_t single_bytes;        // read from the file
     rt_err err;
 };
 

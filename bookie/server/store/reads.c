@@ -156,12 +156,26 @@ static rt_err target_look(struct bookie_finder *finder, struct bookie_target *ta
     rt_err err = bookie_finder_find(finder, target->entry, target->before, &target->location);
     if (err) return err;
     target->is_single = target->is_single && bookie_single_read_pays(&target->location);
-    if (target->is_single) return RT_OK;  // nothing is cached
+    // Nothing is cached. A compressed extent may still be loaded whole (target_load).
+    if (target->is_single && !bookie_location_is_compressed(&target->location)) return RT_OK;
     // The search has seen every extent that overlaps this one.
     target->is_covered = false;
     if (target->before == UINT64_MAX && target->location.first == target->location.last)
         return RT_OK;
     return bookie_finder_is_covered(finder, &target->location, &target->is_covered);
+}
+
+// If the entry lies in the compressed extent of the target before, both share that lookup and one
+// load of the extent.
+static bool target_join(struct bookie_target *before, struct bookie_target *target) {
+    const struct bookie_location *location = &before->location;
+    if (before->err || !bookie_location_is_compressed(location) || before->is_covered ||
+        before->before != target->before || target->entry < location->first ||
+        target->entry > location->last)
+        return false;
+    target->location = *location;
+    target->is_covered = target->is_single = before->is_single = false;
+    return true;
 }
 
 static bool is_behind(const struct bookie_location *at, const struct bookie_location *other) {
@@ -221,7 +235,7 @@ static void look_run(struct rt_work *work) {
     reads->ahead_count = 0;
     for (unsigned i = 0; i < reads->target_count; i++) {
         struct bookie_target *target = &reads->targets[i];
-        target->err = target_look(&finder, target);
+        target->err = i && target_join(target - 1, target) ? RT_OK : target_look(&finder, target);
         if (!target->err && target->ahead > 1) ahead_look(reads, &finder, target);
     }
     bookie_finder_fini(&finder);
@@ -248,6 +262,9 @@ static void target_load(struct bookie_reads *reads, const struct bookie_target *
     struct bookie_load *load = load_of(reads, &target->location);
     rt_err err = RT_OK;
     int64_t single = target->is_single ? target->entry : -1;
+    if (single >= 0 && bookie_location_is_compressed(&target->location) &&
+        !bookie_neighbourhoods_note_extent(&reads->store->reading.recent, &target->location))
+        single = -1;
     if (!load) err = bookie_load_start(reads, &target->location, target->is_covered, single, &load);
     if (err == RT_EAGAIN) {
         op_wait(reads, op);

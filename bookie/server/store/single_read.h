@@ -4,7 +4,10 @@
 // neighbourhood of entries takes only its own bytes from the file. The checksum of the extent
 // cannot be verified then, but the CRC32C digest of the entry covers its ids and its content. If
 // the entry has another kind of digest or does not verify, the extent is loaded after all, which
-// also finds damage. Private to bookie/server/store.
+// also finds damage.
+//
+// A compressed extent is read and unpacked only as far as the entry. That is half of the work on
+// average, so a second recent read of the same extent loads it. Private to bookie/server/store.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_SINGLE_READ_H
 #define GEMINGA_BOOKIE_SERVER_STORE_SINGLE_READ_H
 
@@ -21,10 +24,18 @@ struct bookie_neighbourhoods {
 // Notes a read, and returns whether it is the first recent one near this entry.
 bool bookie_neighbourhoods_note(struct bookie_neighbourhoods *recent, int64_t ledger,
                                 int64_t entry);
+// The same for a read anywhere in a compressed extent.
+bool bookie_neighbourhoods_note_extent(struct bookie_neighbourhoods *recent,
+                                       const struct bookie_location *location);
+
+static inline bool bookie_location_is_compressed(const struct bookie_location *location) {
+    return location->stored_size < location->plain_size;
+}
+
 // Whether an entry can be read without the rest of this extent, and that saves much.
 bool bookie_single_read_pays(const struct bookie_location *location);
 // Replaces the content of `body`. Returns false if the extent has to be loaded.
 bool bookie_single_read_now(struct rt_file *file, const struct bookie_location *location,
-                            int64_t entry, struct rt_buf *body);
+                            int64_t entry, struct rt_buf *body, size_t *read_bytes);
 
 #endif

@@ -13,6 +13,7 @@ enum { LEDGER = 3, ENTRIES = 1000, PAYLOAD = 1000, SIZE_MAX_BYTES = PAYLOAD + 64
 static struct {
     enum proto_digest digest;
     int64_t stride;  // between the ids of the entries
+    bool compress;
 } written;
 
 static struct rt_bytes entry_make(int64_t entry, uint8_t body[static SIZE_MAX_BYTES]) {
@@ -42,7 +43,7 @@ static void fill(struct fixture *fixture, enum proto_digest digest, int64_t stri
     written.stride = stride;
     fixture->options.extent_bytes = 64 << 10;
     fixture->options.file_bytes_max = fixture->options.read_cache_bytes = 4 << 20;
-    fixture->options.compress = false;
+    fixture->options.compress = written.compress;
     fixture_open(fixture);
     struct bookie_ledger *ledger = fixture_acquire(fixture, LEDGER);
     fixture->ledger = ledger;
@@ -156,6 +157,50 @@ SINGLE_CASE(damage_to_the_table_of_the_extent_is_reported) {
     fill(fixture, PROTO_DIGEST_CRC32C, 1);
     disk_world_run(&fixture->world, damage_piece, &(uint64_t){56});
     cr_assert_eq(entry_read(fixture, 1), RT_ECORRUPT);
+}
+
+// Writes 17 extents of 62 entries.
+static void compressed_fill(struct fixture *fixture, int64_t stride) {
+    written.compress = true;
+    fill(fixture, PROTO_DIGEST_CRC32C, stride);
+    written.compress = false;
+}
+
+SINGLE_CASE(a_compressed_extent_is_read_only_up_to_the_entry) {
+    compressed_fill(fixture, 1);
+    for (int64_t entry = 5; entry < ENTRIES; entry += 62)
+        cr_assert_eq(entry_read(fixture, entry), RT_OK);
+    const struct bookie_store_stats stats = fixture_stats(fixture);
+    cr_assert_eq(stats.disk_reads, 17);
+    cr_assert_leq(stats.disk_read_bytes, 17 * 10 * PAYLOAD);
+}
+
+SINGLE_CASE(entries_are_found_anywhere_in_compressed_extents_with_gaps) {
+    compressed_fill(fixture, 2);
+    for (int64_t i = 0; i < ENTRIES; i += 66) cr_assert_eq(entry_read(fixture, 2 * i), RT_OK);
+    cr_assert_eq(fixture_stats(fixture).disk_reads, 16, "no read has needed the whole extent");
+    cr_assert_eq(entry_read(fixture, 21), RT_ENOTFOUND);
+}
+
+SINGLE_CASE(reads_in_the_same_compressed_extent_share_a_load) {
+    compressed_fill(fixture, 1);
+    struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, LEDGER);
+    fixture_run(fixture, together_piece);
+    fixture_release(fixture, ledger);
+    cr_assert_leq(fixture_stats(fixture).disk_reads, 17 + 2);
+}
+
+SINGLE_CASE(a_second_read_in_a_compressed_extent_loads_it) {
+    compressed_fill(fixture, 1);
+    (void)entries_read(fixture, 10);
+    cr_assert_leq(fixture_stats(fixture).disk_reads, 2 * 17);
+}
+
+SINGLE_CASE(damage_to_a_compressed_entry_is_reported) {
+    compressed_fill(fixture, 1);
+    disk_world_run(&fixture->world, damage_piece, &(uint64_t){700});
+    cr_assert_eq(entry_read(fixture, 0), RT_ECORRUPT);
+    cr_assert_eq(fixture_stats(fixture).corrupt_extents, 1);
 }
 
 // The third extent has the damage.
