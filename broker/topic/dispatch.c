@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/log/managed_tiers.h"
 #include "broker/storage/log/readers/scattered_read.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/blocked_reason.h"
@@ -20,6 +21,8 @@ enum { READ_COUNT_MAX = 100, GAP_MAX = 8, LONERS_MAX = 8 };
 // Most entries of a filtered subscription may need no permit, and each turn costs a write to the
 // consumer's connection. The one consumer of a queue has to keep up with many producers.
 enum { FAR_COUNT_MAX = 1000 };
+// Reading an entry by itself costs as much as reading this many in a row.
+enum { SINGLE_READ_COST = 6 };
 
 // MEMORY. Consumers that take no entries must not use up the memory that others need. Read entries
 // that no consumer takes for HOLD_MS are released and read again later; after TIGHT_HOLD_MS if
@@ -421,6 +424,53 @@ static bool needs_cache(const struct broker_subscription *subscription) {
     return false;
 }
 
+// Returns the first ordinal at or after `from` that is neither acknowledged nor withheld.
+static uint64_t next_open(const struct broker_subscription *subscription, uint64_t from) {
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    uint64_t ordinal, open = broker_acks_next_open(acks, from);
+    if (!broker_subscription_is_shared(subscription)) return open;
+    while ((ordinal = broker_parts_next(subscription, open)) != open)
+        open = broker_acks_next_open(acks, ordinal);
+    return open;
+}
+
+// Whether so few entries in the range of a read of new entries are open that reading them one by
+// one is cheaper. A short read counts as READ_COUNT_MAX entries, because the log reads ahead.
+// Tiered storage fetches whole blocks in either case.
+static bool is_sparse(const struct broker_subscription *subscription,
+                      const struct managed_read *read, uint64_t last) {
+    unsigned range = read->count_max > READ_COUNT_MAX ? read->count_max : READ_COUNT_MAX;
+    uint64_t ordinal = read->first, end = read->first + range;
+    if (subscription->place || last - read->first < READ_COUNT_MAX) return false;
+    if (end > last) range = (unsigned)((end = last) - read->first);
+    for (unsigned open = 0; open < range / SINGLE_READ_COST && ordinal < end; open++)
+        ordinal = next_open(subscription, ordinal + 1);
+    return ordinal >= end && !managed_ledger_reads_tiered(subscription->topic->log, read->first);
+}
+
+static void sparse_start(struct broker_subscription *subscription, uint64_t count_max,
+                         uint64_t last) {
+    struct managed_read *read = &subscription->reading->read;
+    uint64_t ordinals[MANAGED_GATHER_MAX], ordinal = read->first;
+    unsigned count = 0;
+    for (; ordinal <= last && count < MANAGED_GATHER_MAX && count < count_max;
+         ordinal = next_open(subscription, ordinal + 1))
+        ordinals[count++] = ordinal;
+    managed_ledger_read_scattered(subscription->topic->log, read, ordinals, count, on_read);
+}
+
+// A sparse read leaves out withheld entries. One of them may have become due since, which
+// broker_subscription_due ignores until the dispatch has passed it. This is called at that moment.
+static void gap_pass(struct broker_subscription *subscription) {
+    const struct managed_entry *next = &subscription->reading->read.entries[subscription->read_at];
+    uint64_t ordinal = next[-1].ordinal;
+    if (next->ordinal == ordinal + 1 || subscription->reads != BROKER_READS_NEW ||
+        subscription->reading->is_from_part || !broker_subscription_is_shared(subscription))
+        return;
+    while ((ordinal = next_open(subscription, ordinal + 1)) < next->ordinal)
+        broker_subscription_due(subscription, ordinal);
+}
+
 static void read_start(struct broker_subscription *subscription, enum broker_reads reads,
                        uint64_t first, uint64_t count) {
     if (waits_for_memory(subscription, first)) return;
@@ -439,6 +489,8 @@ static void read_start(struct broker_subscription *subscription, enum broker_rea
             is_new && part->kind->override_read(part, subscription, read, on_read);
         if (subscription->reading->is_from_part) return;
     }
+    if (read->first <= last && reads == BROKER_READS_NEW && is_sparse(subscription, read, last))
+        return sparse_start(subscription, count, last);
     if (read->first <= last) return managed_ledger_read(subscription->topic->log, read, on_read);
     subscription->is_reading = false;
     broker_subscription_read_drop(subscription);
@@ -461,17 +513,6 @@ static void again_start(struct broker_subscription *subscription, uint64_t first
     managed_ledger_read_scattered(subscription->topic->log,
                                   reading_new(subscription, BROKER_READS_AGAIN), ordinals, count,
                                   on_read);
-}
-
-// Returns the first ordinal that was not dispatched yet and is neither acknowledged nor kept
-// back.
-static uint64_t next_new(const struct broker_subscription *subscription) {
-    const struct broker_acks *acks = broker_subscription_acks(subscription);
-    uint64_t ordinal = subscription->next, open = broker_acks_next_open(acks, ordinal);
-    if (!broker_subscription_is_shared(subscription)) return open;
-    while ((ordinal = broker_parts_next(subscription, open)) != open)
-        open = broker_acks_next_open(acks, ordinal);
-    return open;
 }
 
 // Lets the features add to `again`, and returns its lowest ordinal, or 0.
@@ -515,7 +556,7 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
         if (waiting >= max || broker_mixed_keys_wait(subscription)) return;
         if (max - waiting < (uint64_t)permits) permits = (int64_t)(max - waiting);
     }
-    subscription->next = next_new(subscription);
+    subscription->next = next_open(subscription, subscription->next);
     if (subscription->next > last && !subscription->place) return;
     if (broker_subscription_has_full_acks(subscription))
         return rt_timer_after(&subscription->throttle, FULL_ACKS_WAIT_MS * RT_NS_PER_MS);
@@ -585,8 +626,10 @@ static void dispatch(struct rt_account_wait *turn) {
     bool has_rate = broker_subscription_has_rate(subscription);
     struct broker_entry_messages scratch = {0};
     while (has_left(subscription) && !(has_rate && is_throttled(subscription)) &&
-           next_dispatch(subscription, &scratch))
+           next_dispatch(subscription, &scratch)) {
         subscription->read_at++;
+        if (has_left(subscription)) gap_pass(subscription);
+    }
     if (has_keys(subscription)) broker_entry_messages_fini(&scratch);
     if (has_left(subscription) && subscription->reads == BROKER_READS_NEW && !let_go(subscription))
         return;  // a consumer or the timer starts the dispatch again

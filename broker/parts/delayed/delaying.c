@@ -90,6 +90,7 @@ void broker_delaying_look(struct broker_delaying *self) {
         arm(self, now_ms);
     else if (next_ms != UINT64_MAX)
         arm(self, next_ms > now_ms ? next_ms : now_ms + RETRY_MS);
+    broker_delay_prefetch(self, now_ms);
 }
 
 static void timer_fire(struct rt_timer *timer) {
@@ -149,6 +150,7 @@ static void destroy(struct broker_part *part) {
     struct broker_delaying *self = rt_container_of(part, struct broker_delaying, part);
     assert(rt_list_is_empty(&self->files));
     broker_delays_fini(&self->index);
+    broker_ordinal_set_clear(&self->prefetch.ordinals);
     rt_buf_fini(&self->names);
     rt_free(self);
 }

@@ -51,9 +51,19 @@ struct broker_delay_recipient {
     void (*lost)(struct broker_delay_recipient *recipient);  // the index was dropped
 };
 
+// Reads the entries that are due next into the log's cache (prefetch.c).
+struct broker_delay_prefetch {
+    struct broker_ordinal_set ordinals;  // of the current round, and not read yet
+    size_t round_count;                  // entries of the last complete round
+    uint64_t next_ms;                    // no round begins before
+    struct managed_read read;
+    bool is_reading;
+};
+
 struct broker_delaying {
     struct broker_part part;
     struct broker_delays index;
+    struct broker_delay_prefetch prefetch;
     struct broker_delay_recipient *recipient;  // NULL: none
     struct rt_timer timer;
     uint64_t armed_ms;
@@ -86,6 +96,7 @@ size_t broker_delaying_bytes(const struct broker_topic *topic);
 void broker_delaying_look(struct broker_delaying *self);  // delivers entries that are due
 // Drops the index and builds it again from the messages.
 void broker_delaying_again(struct broker_delaying *self);
+void broker_delay_prefetch(struct broker_delaying *self, uint64_t now_ms);  // if it is time to
 extern const struct broker_delay_events broker_delay_store_events;
 void broker_delay_store_load(struct broker_delaying *self, struct rt_bytes ids);
 void broker_delay_store_close(struct broker_delaying *self, bool deletes);

@@ -181,13 +181,14 @@ static uint64_t run_next_ms(const struct broker_delay_run *run) {
 // Finds the first due entry, and its run unless it is in the heap. Returns NULL if there is none,
 // or if a piece that is being read may have an earlier one.
 static const struct broker_delay *first_find(struct broker_delays *delays, uint64_t now_ms,
-                                             struct broker_delay_run **of_run) {
+                                             bool skips_near, struct broker_delay_run **of_run) {
     const struct broker_delay *first =
         delays->count && delays->heap[0].at_ms <= now_ms ? delays->heap : NULL;
     uint64_t unread_ms = UINT64_MAX;
     *of_run = NULL;
     rt_list_each_safe (node, &delays->runs) {
         struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
+        if (skips_near && run->is_near) continue;
         const struct broker_delay *own = run_first(run, now_ms);
         if (own && (!first || is_before(own, first, NULL))) {
             first = own;
@@ -204,7 +205,7 @@ static const struct broker_delay *first_find(struct broker_delays *delays, uint6
 uint64_t broker_delays_pop(struct broker_delays *delays, uint64_t now_ms) {
     struct broker_delay_run *run = NULL;
     later_trim(delays);
-    for (const struct broker_delay *first; (first = first_find(delays, now_ms, &run));) {
+    for (const struct broker_delay *first; (first = first_find(delays, now_ms, false, &run));) {
         const uint64_t ordinal = first->ordinal;
         if (run)
             run->at++;
@@ -215,13 +216,59 @@ uint64_t broker_delays_pop(struct broker_delays *delays, uint64_t now_ms) {
     return 0;
 }
 
-uint64_t broker_delays_next_ms(const struct broker_delays *delays) {
+static uint64_t earliest_ms(const struct broker_delays *delays, bool skips_near) {
     uint64_t next_ms = delays->count ? delays->heap[0].at_ms : UINT64_MAX;
     rt_list_each (node, &delays->runs) {
-        uint64_t own_ms = run_next_ms(rt_container_of(node, struct broker_delay_run, link));
-        if (own_ms < next_ms) next_ms = own_ms;
+        const struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
+        if (!(skips_near && run->is_near) && run_next_ms(run) < next_ms) next_ms = run_next_ms(run);
     }
     return next_ms;
+}
+
+uint64_t broker_delays_next_ms(const struct broker_delays *delays) {
+    return earliest_ms(delays, false);
+}
+
+// The entries move to a run of their own, so that the other runs can go on to their next pieces.
+bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size_t max,
+                           struct broker_ordinal_set *ordinals) {
+    struct broker_delay_run *near = broker_delay_run_new(delays), *run = NULL;
+    const struct broker_delay *first = NULL;
+    near->is_near = true;
+    near->pieces = rt_alloc_zero(1, sizeof(*near->pieces));
+    while ((first = first_find(delays, until_ms, true, &run)) && near->count < max) {
+        if (near->count && near->count % BROKER_DELAY_BLOCK_MAX == 0)
+            near->items =
+                rt_realloc(near->items, (near->count + BROKER_DELAY_BLOCK_MAX) * sizeof(*first));
+        near->items[near->count++] = *first;
+        (void)broker_ordinal_set_add(ordinals, first->ordinal);
+        if (run)
+            run->at++;
+        else
+            heap_drop_first(delays);
+    }
+    bool is_full = near->count == max;
+    if (!near->count) broker_delay_run_free(near);
+    return is_full || earliest_ms(delays, true) > until_ms;
+}
+
+size_t broker_delays_foreseen(const struct broker_delays *delays) {
+    size_t count = 0;
+    rt_list_each (node, &delays->runs) {
+        const struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
+        if (run->is_near) count += run->count - run->at;
+    }
+    return count;
+}
+
+size_t broker_delays_foreseen_jumps(const struct broker_delays *delays) {
+    size_t count = 0;
+    rt_list_each (node, &delays->runs) {
+        const struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
+        for (size_t i = run->at + 1; run->is_near && i < run->count; i++)
+            count += run->items[i].ordinal != run->items[i - 1].ordinal + 1;
+    }
+    return count;
 }
 
 size_t broker_delays_bytes(const struct broker_delays *delays) {
@@ -229,8 +276,9 @@ size_t broker_delays_bytes(const struct broker_delays *delays) {
         delays->capacity * sizeof(*delays->heap) + broker_ordinal_set_bytes(&delays->later);
     rt_list_each (node, &delays->runs) {
         const struct broker_delay_run *run = rt_container_of(node, struct broker_delay_run, link);
+        size_t items = run->count > BROKER_DELAY_BLOCK_MAX ? run->count : BROKER_DELAY_BLOCK_MAX;
         size += sizeof(*run) + run->bytes.size + run->piece_count * sizeof(*run->pieces) +
-                BROKER_DELAY_BLOCK_MAX * sizeof(*run->items);
+                items * sizeof(*run->items);
     }
     return size;
 }

@@ -37,6 +37,7 @@ struct broker_delay_run {
     struct broker_delay *items;  // the decoded current piece; `at` is the next entry
     size_t count, at;
     uint64_t last_ms;
+    bool is_near;                    // made by broker_delays_foresee: it has only `items`
     struct broker_delay_file *file;  // the ledger that stores the run; NULL: none
 };
 
@@ -73,6 +74,15 @@ size_t broker_delays_take(struct broker_delays *delays, uint64_t now_ms, uint64_
 // Removes the entry that is due first, or of several the lowest one, and returns its ordinal. 0:
 // none is due, or a piece has to be read from a ledger first.
 uint64_t broker_delays_pop(struct broker_delays *delays, uint64_t now_ms);
+// Adds to `ordinals` up to `max` entries that are due next, by `until_ms` at the latest, and that
+// no earlier call has returned. They stay in the index. Returns false if there may be more of them
+// after a piece has been read from a ledger.
+bool broker_delays_foresee(struct broker_delays *delays, uint64_t until_ms, size_t max,
+                           struct broker_ordinal_set *ordinals);
+// The number of entries that broker_delays_foresee has returned and that are still in the index.
+size_t broker_delays_foreseen(const struct broker_delays *delays);
+// How many of these do not directly follow, in the log, the entry that is due before them.
+size_t broker_delays_foreseen_jumps(const struct broker_delays *delays);
 size_t broker_delays_bytes(const struct broker_delays *delays);  // memory, approximately
 // The next delivery time; UINT64_MAX: none.
 uint64_t broker_delays_next_ms(const struct broker_delays *delays);

@@ -568,8 +568,8 @@ static void read_begin(struct managed_read *read) {
     uint64_t thinned = managed_ledger_thinned_upto(read->ledger, read->first);
     if (thinned) return read_end_gone(read, thinned);
     if (from_tail(read)) return;
-    if (!read->is_shared) return from_ledger(read);
     if (managed_read_cache_take(read)) return read_end_later(read, RT_OK);
+    if (!read->is_shared) return from_ledger(read);
     if (waits_for_other_read(read)) return;
     rt_list_push_back(&read->ledger->fetches, &read->fetch);
     from_ledger(read);

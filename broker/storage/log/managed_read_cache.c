@@ -1,6 +1,9 @@
 // Cache of entries that were recently read from ledgers. If a thousand subscriptions catch up at
 // the same time, each entry is read from the bookies once.
+#include <string.h>
+
 #include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/prefetched.h"
 
 // READ_CACHE_BYTES_MAX limits how far readers of different speed may be apart and still share
 // reads.
@@ -16,6 +19,9 @@ struct managed_chunk {
     unsigned count;
     size_t bytes;
     bool is_used;  // since the last trim
+    // A round of prefetched entries (prefetched.h). They are not consecutive, and `first` is 0.
+    bool is_round;
+    bool is_filling;  // the latest round
 };
 
 static struct managed_chunk *chunk_of(struct rt_list *node) {
@@ -66,11 +72,15 @@ static void copy(struct managed_read *read, const struct managed_entry *entries,
 
 bool managed_read_cache_take(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
+    const struct managed_entry *prefetched =
+        read->count_max == 1 ? managed_prefetched_find(ledger, read->first) : NULL;
+    if (prefetched) copy(read, prefetched, 1);
+    if (prefetched || !read->is_shared) return prefetched != NULL;
     for (struct rt_list *node = ledger->read_cache.prev; node != &ledger->read_cache;
          node = node->prev) {
         struct managed_chunk *chunk = chunk_of(node);
         uint64_t first = chunk->first;
-        if (read->first < first || read->first - first >= chunk->count) continue;
+        if (chunk->is_round || read->first < first || read->first - first >= chunk->count) continue;
         unsigned skipped = (unsigned)(read->first - first);
         copy(read, chunk->entries + skipped, chunk->count - skipped);
         chunk->is_used = true;
@@ -88,7 +98,7 @@ unsigned managed_read_cache_plan(const struct managed_ledger *ledger, uint64_t f
     rt_list_each (node, &ledger->read_cache) {
         const struct managed_chunk *chunk = chunk_of(node);
         if (chunk->first > first && chunk->first - first < gap) gap = chunk->first - first;
-        if (chunk->first + chunk->count != first) continue;
+        if (chunk->is_round || chunk->first + chunk->count != first) continue;
         size_t ahead = chunk->bytes < AHEAD_BYTES / 2
                            ? 2 * (size_t)chunk->count
                            : (size_t)chunk->count * AHEAD_BYTES / chunk->bytes;
@@ -150,4 +160,91 @@ void managed_read_cache_put(struct managed_read *read) {
     managed_tail_count(&ledger->tail, (ptrdiff_t)chunk->bytes);
     rt_list_push_back(&ledger->read_cache, &chunk->link);
     copy(read, chunk->entries, chunk->count);
+}
+
+// PREFETCHED ENTRIES
+
+enum { ROUND_BYTES_MAX = READ_CACHE_BYTES_MAX / 2, ROUND_BYTES_MIN = 256 << 10 };
+
+size_t managed_prefetched_room(const struct managed_ledger *ledger) {
+    size_t bytes = ROUND_BYTES_MAX;
+    while (bytes >= ROUND_BYTES_MIN && !managed_tail_may_cache(&ledger->tail, bytes)) bytes /= 2;
+    return bytes >= ROUND_BYTES_MIN ? bytes : 0;
+}
+
+void managed_prefetched_begin(struct managed_ledger *ledger) {
+    rt_list_each_safe (node, &ledger->read_cache) {
+        struct managed_chunk *chunk = chunk_of(node);
+        if (chunk->is_round && !chunk->is_filling)
+            chunk_free(ledger, chunk);
+        else
+            chunk->is_filling = false;
+    }
+    struct managed_chunk *round = RT_NEW(struct managed_chunk);
+    round->is_round = round->is_filling = round->is_used = true;
+    rt_list_push_back(&ledger->read_cache, &round->link);
+}
+
+// Appends a copy of the entry, whose payload follows that of the entry before if the slab has room.
+// Returns the memory that this takes.
+static size_t round_append(struct managed_chunk *round, const struct managed_entry *entry,
+                           const struct managed_ledger *ledger) {
+    struct rt_loop *loop = ledger->context->loop;
+    const struct rt_slice *before = round->count ? &round->entries[round->count - 1].payload : NULL;
+    struct rt_slab *slab = before ? before->slab : NULL;
+    size_t size = entry->payload.size;
+    size_t offset = slab ? (size_t)(before->data - slab->data) + before->size : 0;
+    bool is_new = !slab || size > slab->capacity - offset;
+    if (is_new) {
+        slab = rt_slab_get(rt_loop_slabs(loop), size > RT_SLAB_16K ? size : RT_SLAB_16K,
+                           rt_flight_budget(loop, ledger->options.account));
+        offset = 0;
+    }
+    if (size) memcpy(slab->data + offset, entry->payload.data, size);
+    round->entries[round->count++] = (struct managed_entry){entry->ordinal, entry->position,
+                                                            rt_slice_of_slab(slab, offset, size)};
+    size_t bytes = sizeof(*entry) + (is_new ? slab->capacity : 0);
+    if (is_new) rt_slab_drop(slab);
+    return bytes;
+}
+
+bool managed_prefetched_add(struct managed_ledger *ledger, const struct managed_entry *entries,
+                            unsigned count) {
+    struct managed_chunk *round = NULL;
+    size_t bytes = 0;
+    rt_list_each (node, &ledger->read_cache) {
+        if (chunk_of(node)->is_filling) round = chunk_of(node);
+    }
+    if (!round) return false;
+    round->entries = rt_realloc(round->entries, (round->count + count + 1) * sizeof(*entries));
+    for (unsigned i = 0; i < count; i++) bytes += round_append(round, &entries[i], ledger);
+    round->bytes += bytes;
+    ledger->read_cache_bytes += bytes;
+    managed_tail_count(&ledger->tail, (ptrdiff_t)bytes);
+    bool has_room = round->bytes + bytes <= ROUND_BYTES_MAX;  // for as many again
+    has_room &= managed_tail_may_cache(&ledger->tail, bytes);
+    managed_read_cache_limit(ledger);
+    managed_tenant_note_cached(ledger);
+    return has_room;
+}
+
+const struct managed_entry *managed_prefetched_find(const struct managed_ledger *ledger,
+                                                    uint64_t ordinal) {
+    if (!ledger->read_cache_bytes) return NULL;
+    rt_list_each (node, &ledger->read_cache) {
+        struct managed_chunk *round = chunk_of(node);
+        if (!round->is_round) continue;
+        unsigned low = 0, high = round->count;
+        while (low < high) {
+            unsigned middle = low + (high - low) / 2;
+            if (round->entries[middle].ordinal < ordinal)
+                low = middle + 1;
+            else
+                high = middle;
+        }
+        if (low == round->count || round->entries[low].ordinal != ordinal) continue;
+        round->is_used = true;
+        return &round->entries[low];
+    }
+    return NULL;
 }

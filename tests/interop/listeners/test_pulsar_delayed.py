@@ -1,10 +1,12 @@
 """Delayed messages with Pulsar's official Python client."""
 
+import random
 import re
 import signal
 import subprocess
 import time
 import unittest
+import urllib.request
 
 import pulsar
 
@@ -33,6 +35,33 @@ class Delayed(PulsarCase):
             self.assertEqual(set(self.numbers(consumer, 2)), {0, 1})
             self.assertGreater(now_ms(), due - 500)  # clocks are set now and then
         producer.close()
+
+
+class Scattered(unittest.TestCase):
+    def test_messages_that_are_due_in_random_order_share_reads_from_the_disk(self):
+        count = 8000
+        server = Standalone(["dbStorage_readAheadCacheMaxSizeMb=1"])
+        self.addCleanup(server.folder.cleanup)
+        server.start()
+        self.addCleanup(server.end, signal.SIGTERM)
+        client = pulsar.Client(server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared).close()
+        producer = client.create_producer("delays", block_if_queue_full=True, batching_enabled=False)
+        draws, start = random.Random(1), now_ms() + 3000
+        for i in range(count):
+            producer.send_async(b"%d " % i + draws.randbytes(100).hex().encode() * 3, None,
+                                deliver_at=start + draws.randrange(2000))
+        producer.flush()
+        producer.close()
+        server.end(signal.SIGTERM)  # empties the caches
+        server.start()
+        consumer = client.subscribe("delays", "s", consumer_type=pulsar.ConsumerType.Shared)
+        numbers = [int(consumer.receive(PATIENCE_MS).data().split()[0]) for _ in range(count)]
+        self.assertEqual(sorted(numbers), list(range(count)))
+        with urllib.request.urlopen(f"http://127.0.0.1:{server.http_port}/metrics") as answer:
+            reads = re.search(r"^bookie_read_cache_misses_count\S* (\d+)", answer.read().decode(), re.M)
+        self.assertLess(int(reads[1]), count / 4)
 
 
 class Restarting(unittest.TestCase):

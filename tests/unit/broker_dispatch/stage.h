@@ -79,6 +79,8 @@ void stage_make_durable(struct stage *stage);
 
 // Reads of these ordinals fail with `err` from now on; RT_OK: they succeed again.
 void stage_fail_reads(uint64_t first, uint64_t last, rt_err err);
+// The number of entries that reads have asked for since the last call.
+uint64_t stage_entries_asked(void);
 // The read with this number, counted from now on, waits for stage_release_read().
 void stage_hold_read(unsigned number);
 void stage_release_read(struct stage *stage);  // only within stage_turn()

@@ -22,6 +22,14 @@ void stage_hold_read(unsigned number) {
     held.number = number;
 }
 
+static uint64_t asked;
+
+uint64_t stage_entries_asked(void) {
+    uint64_t count = asked;
+    asked = 0;
+    return count;
+}
+
 void __real_managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
                                 managed_read_done_fn *done);
 void __wrap_managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
@@ -35,6 +43,7 @@ static void fail(struct rt_task *task) {
 void __wrap_managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
                                 managed_read_done_fn *done) {
     bool is_before = read->first < fault.first;
+    asked += read->count_max;
     if (held.number && --held.number == 0) {
         held.read = read;
         held.done = done;

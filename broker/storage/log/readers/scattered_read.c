@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/storage/log/prefetched.h"
+
 // Reading one more entry of a range costs about a third of a read of its own.
 enum { GAP_MAX = 3 };
 
@@ -63,14 +65,19 @@ static void begin(struct gather *gather, unsigned end) {
         managed_ledger_read(gather->ledger, &gather->pieces[gather->begun].read, on_piece);
 }
 
-// Returns how many pieces fit into size_max if all are as large as the first.
+// Returns how many pieces to read: up to the one that exceeds size_max, if their entries are as
+// large as those of the first piece.
 static unsigned limit(const struct gather *gather) {
     const struct piece *first = &gather->pieces[0];
-    size_t size = 1, size_max = gather->into->size_max;
-    if (first->err) return 1;
+    size_t size = 0, size_max = gather->into->size_max;
+    if (first->err || first->read.count < first->read.count_max) return 1;
+    if (!size_max) return gather->count;
     for (unsigned i = 0; i < first->read.count; i++) size += first->read.entries[i].payload.size;
-    if (!size_max || size_max / size >= gather->count) return gather->count;
-    return 1 + (unsigned)(size_max / size);
+    size_t entry_size = size / first->read.count;
+    unsigned count = 1;
+    while (count < gather->count && size <= size_max)
+        size += entry_size * gather->pieces[count++].read.count_max;
+    return count;
 }
 
 static void on_piece(struct managed_read *read, rt_err err) {
@@ -93,7 +100,9 @@ void managed_ledger_read_scattered(struct managed_ledger *ledger, struct managed
     for (unsigned i = 0; i < count; i++) {
         struct piece *last = gather->count ? &gather->pieces[gather->count - 1] : NULL;
         assert(!i || ordinals[i] > ordinals[i - 1]);
-        if (last && ordinals[i] - ordinals[i - 1] <= GAP_MAX) {
+        // Only a read of a single entry finds a prefetched one.
+        if (last && ordinals[i] - ordinals[i - 1] <= GAP_MAX &&
+            !managed_prefetched_find(ledger, ordinals[i])) {
             last->read.count_max = (unsigned)(ordinals[i] - last->read.first + 1);
             continue;
         }

@@ -1,5 +1,5 @@
-// Reads entries that are not consecutive, in parallel. Delayed messages that are due at the same
-// time are scattered over a topic's log. Loop: the managed ledger's.
+// Reads entries that are not consecutive, in parallel. Unacknowledged messages, and delayed ones
+// that are due at the same time, are scattered over a topic's log. Loop: the managed ledger's.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_READERS_SCATTERED_READ_H
 #define GEMINGA_BROKER_STORAGE_LOG_READERS_SCATTERED_READ_H
 
