@@ -13,6 +13,9 @@ enum {
     RETRY_MS = 1000
 };
 
+// A long sleep ends this much early, so that the first due entries are prefetched, too.
+enum { PREFETCH_LEAD_MS = 500 };
+
 static struct broker_delaying *delaying_of(const struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_delayed);
     return part ? rt_container_of(part, struct broker_delaying, part) : NULL;
@@ -27,6 +30,7 @@ static uint64_t now_ms_of(const struct broker_topic *topic) {
 static void arm(struct broker_delaying *self, uint64_t at_ms) {
     uint64_t now_ms = now_ms_of(self->part.topic);
     uint64_t wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
+    if (wait_ms > 2 * PREFETCH_LEAD_MS && !self->recipient) wait_ms -= PREFETCH_LEAD_MS;
     if (wait_ms > LOOK_MAX_MS) wait_ms = LOOK_MAX_MS;
     self->armed_ms = now_ms + wait_ms;
     rt_timer_after(&self->timer, wait_ms * RT_NS_PER_MS);

@@ -94,9 +94,11 @@ void broker_delay_prefetch(struct broker_delaying *self, uint64_t now_ms) {
     struct broker_ordinal_set *ordinals = &prefetch->ordinals;
     struct managed_ledger *log = self->part.topic->log;
     if (prefetch->is_reading || now_ms < prefetch->next_ms) return;
-    // A round is planned when half of the one before was due. Planning may take several calls.
+    // The next round is planned when the last one has begun to be due, so that the cache may drop
+    // the one before. Planning may take several calls.
+    const size_t left_max = prefetch->round_count - prefetch->round_count / 8;
     if (!ordinals->count && (self->index.later.count < ROUND_COUNT_MIN ||
-                             broker_delays_foreseen(&self->index) > prefetch->round_count / 2))
+                             broker_delays_foreseen(&self->index) > left_max))
         return;
     size_t max = round_count_max(log);
     if (max >= ROUND_COUNT_MIN && max > ordinals->count &&
