@@ -11,6 +11,8 @@ enum { READ_CACHE_BYTES_MAX = 16 << 20, PINNED_RATIO_MAX = 4 };
 // A request to a bookie costs as much as hundreds of small entries. So each fetch that continues a
 // cached one is twice as long, up to this size.
 enum { AHEAD_BYTES = 256 << 10 };
+// Of a round of prefetched entries. The larger it is, the more of its entries share an extent.
+enum { ROUND_BYTES_MAX = 16 << 20, ROUND_BYTES_MIN = 256 << 10 };
 
 struct managed_chunk {
     struct rt_list link;
@@ -47,10 +49,18 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used) {
     }
 }
 
+// With prefetched entries the limit is that of two rounds.
+static bool is_too_large(const struct managed_ledger *ledger) {
+    if (ledger->read_cache_bytes <= READ_CACHE_BYTES_MAX) return false;
+    rt_list_each (node, &ledger->read_cache) {
+        if (chunk_of(node)->is_round) return ledger->read_cache_bytes > 2 * ROUND_BYTES_MAX;
+    }
+    return true;
+}
+
 void managed_read_cache_limit(struct managed_ledger *ledger) {
     while (!rt_list_is_empty(&ledger->read_cache) &&
-           (ledger->read_cache_bytes > READ_CACHE_BYTES_MAX ||
-            !managed_tail_may_cache(&ledger->tail, 0)))
+           (is_too_large(ledger) || !managed_tail_may_cache(&ledger->tail, 0)))
         chunk_free(ledger, chunk_of(ledger->read_cache.next));
 }
 
@@ -164,12 +174,14 @@ void managed_read_cache_put(struct managed_read *read) {
 
 // PREFETCHED ENTRIES
 
-enum { ROUND_BYTES_MAX = READ_CACHE_BYTES_MAX / 2, ROUND_BYTES_MIN = 256 << 10 };
-
+// Two rounds have to fit. They replace what the log's read cache has now.
 size_t managed_prefetched_room(const struct managed_ledger *ledger) {
-    size_t bytes = ROUND_BYTES_MAX;
-    while (bytes >= ROUND_BYTES_MIN && !managed_tail_may_cache(&ledger->tail, bytes)) bytes /= 2;
-    return bytes >= ROUND_BYTES_MIN ? bytes : 0;
+    const size_t own = ledger->read_cache_bytes;
+    for (size_t bytes = ROUND_BYTES_MAX; bytes >= ROUND_BYTES_MIN; bytes -= bytes / 4) {
+        if (2 * bytes <= own || managed_tail_may_cache(&ledger->tail, 2 * bytes - own))
+            return bytes;
+    }
+    return 0;
 }
 
 void managed_prefetched_begin(struct managed_ledger *ledger) {
@@ -222,7 +234,6 @@ bool managed_prefetched_add(struct managed_ledger *ledger, const struct managed_
     ledger->read_cache_bytes += bytes;
     managed_tail_count(&ledger->tail, (ptrdiff_t)bytes);
     bool has_room = round->bytes + bytes <= ROUND_BYTES_MAX;  // for as many again
-    has_room &= managed_tail_may_cache(&ledger->tail, bytes);
     managed_read_cache_limit(ledger);
     managed_tenant_note_cached(ledger);
     return has_room;
