@@ -254,10 +254,10 @@ gem_sim_test(manage
     DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
 
-# Split batches and priorities on whole brokers that are killed.
+# Split batches, priorities and prefetched delays on whole brokers that are killed.
 gem_sim_test(queue_split
-    SOURCES queues/split/driver.c queues/split/test_priorities.c queues/split/test_split.c service/cluster.c
-        ledger/founder.c ledger/nodes.c ledger/stack.c
+    SOURCES queues/split/driver.c queues/split/test_prefetch.c queues/split/test_priorities.c queues/split/test_split.c
+        service/cluster.c ledger/founder.c ledger/nodes.c ledger/stack.c
     DEPENDS gem_test_lib gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 600)

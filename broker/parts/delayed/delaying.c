@@ -238,7 +238,8 @@ uint64_t broker_delaying_count(const struct broker_topic *topic) {
 
 size_t broker_delaying_bytes(const struct broker_topic *topic) {
     const struct broker_delaying *self = delaying_of(topic);
-    return self ? broker_delays_bytes(&self->index) : 0;
+    if (!self) return 0;
+    return broker_delays_bytes(&self->index) + broker_ordinal_set_bytes(&self->prefetch.ordinals);
 }
 
 const struct broker_part_kind broker_part_delayed = {

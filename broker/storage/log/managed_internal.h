@@ -226,6 +226,7 @@ struct managed_ledger {
     struct rt_list fetches;     // shared reads from ledgers that are under way
     struct rt_list read_cache;  // cached results of shared reads
     size_t read_cache_bytes;
+    struct managed_chunk *round, *former_round;  // in `read_cache` (prefetched.h); NULL: none
     size_t largest_read_bytes;  // the largest entry of the latest read from a ledger
     uint64_t tiered_down_ms;    // when tiered storage did not answer; 0: never
     bool has_left_tiered;       // managed_ledger_leave_tiered

@@ -23,7 +23,6 @@ struct managed_chunk {
     bool is_used;  // since the last trim
     // A round of prefetched entries (prefetched.h). They are not consecutive, and `first` is 0.
     bool is_round;
-    bool is_filling;  // the latest round
 };
 
 static struct managed_chunk *chunk_of(struct rt_list *node) {
@@ -31,6 +30,8 @@ static struct managed_chunk *chunk_of(struct rt_list *node) {
 }
 
 static void chunk_free(struct managed_ledger *ledger, struct managed_chunk *chunk) {
+    if (ledger->round == chunk) ledger->round = NULL;
+    if (ledger->former_round == chunk) ledger->former_round = NULL;
     ledger->read_cache_bytes -= chunk->bytes;
     managed_tail_count(&ledger->tail, -(ptrdiff_t)chunk->bytes);
     for (unsigned i = 0; i < chunk->count; i++) rt_slice_drop(&chunk->entries[i].payload);
@@ -51,11 +52,9 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used) {
 
 // With prefetched entries the limit is that of two rounds.
 static bool is_too_large(const struct managed_ledger *ledger) {
-    if (ledger->read_cache_bytes <= READ_CACHE_BYTES_MAX) return false;
-    rt_list_each (node, &ledger->read_cache) {
-        if (chunk_of(node)->is_round) return ledger->read_cache_bytes > 2 * ROUND_BYTES_MAX;
-    }
-    return true;
+    if (ledger->round || ledger->former_round)
+        return ledger->read_cache_bytes > 2 * ROUND_BYTES_MAX;
+    return ledger->read_cache_bytes > READ_CACHE_BYTES_MAX;
 }
 
 void managed_read_cache_limit(struct managed_ledger *ledger) {
@@ -185,15 +184,10 @@ size_t managed_prefetched_room(const struct managed_ledger *ledger) {
 }
 
 void managed_prefetched_begin(struct managed_ledger *ledger) {
-    rt_list_each_safe (node, &ledger->read_cache) {
-        struct managed_chunk *chunk = chunk_of(node);
-        if (chunk->is_round && !chunk->is_filling)
-            chunk_free(ledger, chunk);
-        else
-            chunk->is_filling = false;
-    }
-    struct managed_chunk *round = RT_NEW(struct managed_chunk);
-    round->is_round = round->is_filling = round->is_used = true;
+    if (ledger->former_round) chunk_free(ledger, ledger->former_round);
+    ledger->former_round = ledger->round;
+    struct managed_chunk *round = ledger->round = RT_NEW(struct managed_chunk);
+    round->is_round = round->is_used = true;
     rt_list_push_back(&ledger->read_cache, &round->link);
 }
 
@@ -222,11 +216,8 @@ static size_t round_append(struct managed_chunk *round, const struct managed_ent
 
 bool managed_prefetched_add(struct managed_ledger *ledger, const struct managed_entry *entries,
                             unsigned count) {
-    struct managed_chunk *round = NULL;
+    struct managed_chunk *round = ledger->round;
     size_t bytes = 0;
-    rt_list_each (node, &ledger->read_cache) {
-        if (chunk_of(node)->is_filling) round = chunk_of(node);
-    }
     if (!round) return false;
     round->entries = rt_realloc(round->entries, (round->count + count + 1) * sizeof(*entries));
     for (unsigned i = 0; i < count; i++) bytes += round_append(round, &entries[i], ledger);
@@ -239,23 +230,23 @@ bool managed_prefetched_add(struct managed_ledger *ledger, const struct managed_
     return has_room;
 }
 
+static const struct managed_entry *round_find(struct managed_chunk *round, uint64_t ordinal) {
+    if (!round) return NULL;
+    unsigned low = 0, high = round->count;
+    while (low < high) {
+        unsigned middle = low + (high - low) / 2;
+        if (round->entries[middle].ordinal < ordinal)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low == round->count || round->entries[low].ordinal != ordinal) return NULL;
+    round->is_used = true;
+    return &round->entries[low];
+}
+
 const struct managed_entry *managed_prefetched_find(const struct managed_ledger *ledger,
                                                     uint64_t ordinal) {
-    if (!ledger->read_cache_bytes) return NULL;
-    rt_list_each (node, &ledger->read_cache) {
-        struct managed_chunk *round = chunk_of(node);
-        if (!round->is_round) continue;
-        unsigned low = 0, high = round->count;
-        while (low < high) {
-            unsigned middle = low + (high - low) / 2;
-            if (round->entries[middle].ordinal < ordinal)
-                low = middle + 1;
-            else
-                high = middle;
-        }
-        if (low == round->count || round->entries[low].ordinal != ordinal) continue;
-        round->is_used = true;
-        return &round->entries[low];
-    }
-    return NULL;
+    const struct managed_entry *entry = round_find(ledger->former_round, ordinal);
+    return entry ? entry : round_find(ledger->round, ordinal);
 }
