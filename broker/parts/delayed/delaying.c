@@ -13,6 +13,9 @@ enum {
     RECHECK_MS = 1000
 };
 
+// A long sleep ends this much early, so that the first due entries are prefetched, too.
+enum { PREFETCH_LEAD_MS = 500 };
+
 static struct broker_delaying *delaying_of(const struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_delayed);
     return part ? rt_container_of(part, struct broker_delaying, part) : NULL;
@@ -27,6 +30,7 @@ static uint64_t now_ms_of(const struct broker_topic *topic) {
 static void arm(struct broker_delaying *self, uint64_t at_ms) {
     uint64_t now_ms = now_ms_of(self->part.topic);
     uint64_t wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
+    if (wait_ms > 2 * PREFETCH_LEAD_MS && !self->recipient) wait_ms -= PREFETCH_LEAD_MS;
     if (wait_ms > LOOK_MAX_MS) wait_ms = LOOK_MAX_MS;
     self->armed_ms = now_ms + wait_ms;
     rt_timer_after(&self->timer, wait_ms * RT_NS_PER_MS);
@@ -90,6 +94,7 @@ void broker_delaying_look(struct broker_delaying *self) {
         arm(self, now_ms);
     else if (next_ms != UINT64_MAX)
         arm(self, next_ms > now_ms ? next_ms : now_ms + RECHECK_MS);
+    broker_delay_prefetch(self, now_ms);
 }
 
 static void timer_fire(struct rt_timer *timer) {
@@ -149,6 +154,7 @@ static void destroy(struct broker_part *part) {
     struct broker_delaying *self = rt_container_of(part, struct broker_delaying, part);
     assert(rt_list_is_empty(&self->files));
     broker_delays_fini(&self->index);
+    broker_ordinal_set_clear(&self->prefetch.ordinals);
     rt_buf_fini(&self->names);
     rt_free(self);
 }
@@ -233,7 +239,8 @@ uint64_t broker_delaying_count(const struct broker_topic *topic) {
 
 size_t broker_delaying_bytes(const struct broker_topic *topic) {
     const struct broker_delaying *self = delaying_of(topic);
-    return self ? broker_delays_bytes(&self->index) : 0;
+    if (!self) return 0;
+    return broker_delays_bytes(&self->index) + broker_ordinal_set_bytes(&self->prefetch.ordinals);
 }
 
 const struct broker_part_kind broker_part_delayed = {
