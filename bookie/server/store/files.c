@@ -10,6 +10,12 @@ void bookie_files_init(struct bookie_files *files) {
     rt_list_init(&files->handles);
 }
 
+void bookie_file_close_now(struct bookie_file *file) {
+    if (file->direct_handle) rt_file_close_now(file->direct_handle);
+    if (file->handle) rt_file_close_now(file->handle);
+    file->handle = file->direct_handle = NULL;
+}
+
 void bookie_file_free(struct bookie_file *file) {
     assert(!file->handle && file->uses == 0);
     rt_free(file);
@@ -18,8 +24,7 @@ void bookie_file_free(struct bookie_file *file) {
 void bookie_files_fini(struct bookie_files *files) {
     for (size_t i = 0; i < files->count; i++) {
         struct bookie_file *file = files->items[i];
-        if (file->handle) rt_file_close_now(file->handle);
-        file->handle = NULL;
+        bookie_file_close_now(file);
         bookie_file_free(file);
     }
     rt_free(files->items);
@@ -71,6 +76,7 @@ void bookie_files_take(struct bookie_files *files, struct bookie_file *file) {
     memmove(&files->items[place], &files->items[place + 1],
             (files->count - place) * sizeof(*files->items));
     if (file->handle) files->handle_count--;
+    if (file->direct_handle) files->handle_count--;
     rt_list_remove(&file->list);
     files->removals++;
     file->is_removed = true;
@@ -82,9 +88,10 @@ static struct rt_file *handle_evict(struct bookie_files *files) {
     rt_list_each (link, &files->handles) {
         struct bookie_file *file = rt_container_of(link, struct bookie_file, list);
         if (file->uses > 0) continue;
-        struct rt_file *handle = file->handle;
-        file->handle = NULL;
-        rt_list_remove(&file->list);
+        struct rt_file **place = file->direct_handle ? &file->direct_handle : &file->handle;
+        struct rt_file *handle = *place;
+        *place = NULL;
+        if (!file->handle) rt_list_remove(&file->list);
         files->handle_count--;
         return handle;
     }
@@ -92,11 +99,13 @@ static struct rt_file *handle_evict(struct bookie_files *files) {
 }
 
 struct rt_file *bookie_files_give_handle(struct bookie_files *files, struct bookie_file *file,
-                                         struct rt_file *handle) {
-    if (file->handle || file->is_removed) return handle;
-    file->handle = handle;
+                                         struct rt_file *handle, bool is_direct) {
+    struct rt_file **place = is_direct ? &file->direct_handle : &file->handle;
+    if (*place || file->is_removed) return handle;
+    assert(!is_direct || file->handle);
+    *place = handle;
     files->handle_count++;
-    rt_list_push_back(&files->handles, &file->list);
+    if (!is_direct) rt_list_push_back(&files->handles, &file->list);
     return handle_evict(files);
 }
 

@@ -11,6 +11,7 @@ enum { BOOKIE_HANDLES_MAX = 128 };
 struct bookie_file {
     struct bookie_file_record record;
     struct rt_file *handle;  // NULL: not open
+    struct rt_file *direct_handle;  // bypasses the page cache; NULL: not open, as without `handle`
     unsigned uses;           // reads in progress
     bool is_removed;         // from the index; the file is deleted when uses is 0
     bool is_seen;            // found on disk when the store was opened
@@ -34,6 +35,7 @@ struct bookie_file *bookie_files_add(struct bookie_files *files,
                                      const struct bookie_file_record *record);
 // Removes the file from the table. The caller owns it then.
 void bookie_files_take(struct bookie_files *files, struct bookie_file *file);
+void bookie_file_close_now(struct bookie_file *file);  // its handles
 void bookie_file_free(struct bookie_file *file);  // must have no handle
 
 // Gives the file a handle that a worker has opened. Returns a handle that the caller has to close:
@@ -41,7 +43,7 @@ void bookie_file_free(struct bookie_file *file);  // must have no handle
 // none.
 [[nodiscard]]
 struct rt_file *bookie_files_give_handle(struct bookie_files *files, struct bookie_file *file,
-                                         struct rt_file *handle);
+                                         struct rt_file *handle, bool is_direct);
 void bookie_files_touch(struct bookie_files *files, struct bookie_file *file);
 
 #endif

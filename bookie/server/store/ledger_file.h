@@ -14,7 +14,7 @@
 //
 // The index knows the valid size of each file. Data behind it was left by an unfinished flush and
 // is cut off when the store is opened, unless anything is damaged. Files are written in whole pages
-// with direct I/O, and read through the page cache with separate handles. The path is
+// with direct I/O, and read with separate handles (loads.h). The path is
 // DIRECTORY/current/ID.gel, with ID in 16 hex digits. Ids are unique over all directories.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_LEDGER_FILE_H
 #define GEMINGA_BOOKIE_SERVER_STORE_LEDGER_FILE_H

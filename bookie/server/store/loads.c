@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "bookie/server/store/compaction.h"
+#include "runtime/exact_slab.h"
 #include "runtime/mem.h"
 
 // More would not keep the workers busier. They would only take new memory instead of that of loads
@@ -16,6 +17,28 @@ enum { CHAIN_MAX = BOOKIE_TARGETS_MAX / 8 };
 enum { SMALL_ENTRY_BYTES = 512 };
 // So do neighbours in a file, which the kernel fetches together, up to this size.
 enum { NEIGHBOURS_BYTES = 512 << 10 };
+// A batch read of this size forms spans. A smaller one would wait for the disk too often.
+enum { BULK_BYTES = 256 << 10 };
+// A smaller span costs more than a copy from the page cache. Larger ones would keep too much memory
+// for one entry, and leave too few reads for a disk that works on several at once.
+enum { SPAN_BYTES_MIN = 32 << 10, SPAN_BYTES_MAX = 512 << 10 };
+
+// With this many trips under way the disk is busy. Further spans of a ledger then share a trip,
+// which saves wake-ups.
+enum { BUSY_TRIPS = 4 };
+
+struct bookie_span {
+    uint64_t offset;  // in the file; like the size and the memory, aligned to pages
+    size_t size;
+    uint8_t *memory;
+    struct rt_slab *slab;
+    struct bookie_load *last;
+    struct rt_file *handle, *opened;  // as those of a load, but past the page cache
+};
+
+static uint64_t end_of(const struct bookie_location *location) {
+    return location->offset + BOOKIE_EXTENT_HEADER + location->stored_size;
+}
 
 // READING FROM DISK, on a worker
 
@@ -49,30 +72,71 @@ rt_err bookie_extent_read_now(struct rt_file *file, const struct bookie_location
     return head_is(&extent->head, location) ? RT_OK : RT_ECORRUPT;
 }
 
-static void load_read_now(struct bookie_load *load) {
+static char *path_of(const struct bookie_load *load) {
+    const struct bookie_file_record *record = &load->file->record;
+    return bookie_file_path(load->store->dirs[record->dir].path, record->id);
+}
+
+// Returns NULL after an error, which is then that of the load.
+static struct rt_file *handle_get_now(struct bookie_load *load) {
     struct bookie_store *store = load->store;
-    struct rt_file *handle = load->handle;
-    if (!handle) {
-        const struct bookie_file_record *record = &load->file->record;
-        char *path = bookie_file_path(store->dirs[record->dir].path, record->id);
-        load->err = bookie_file_open_read_now(store->machine, path, store->state.owner, record->id,
-                                              &load->opened);
-        rt_free(path);
-        // The index names the file, so it must exist.
-        if (load->err == RT_ENOTFOUND) load->err = RT_ECORRUPT;
-        if (load->err) return;
-        handle = load->opened;
-    }
+    if (load->handle) return load->handle;
+    char *path = path_of(load);
+    load->err = bookie_file_open_read_now(store->machine, path, store->state.owner,
+                                          load->file->record.id, &load->opened);
+    rt_free(path);
+    // The index names the file, so it must exist.
+    if (load->err == RT_ENOTFOUND) load->err = RT_ECORRUPT;
+    if (!load->err) load->handle = load->opened;
+    return load->handle;
+}
+
+static void load_read_now(struct bookie_load *load) {
+    struct rt_file *handle = handle_get_now(load);
+    if (!handle) return;
     if (load->single < 0)
-        load->err =
-            bookie_extent_read_now(handle, &load->location, load->slab->data, &load->extent);
+        load->err = bookie_extent_read_now(handle, &load->location, load->memory, &load->extent);
     else if (!bookie_single_read_now(handle, &load->location, load->single, &load->single_body))
         rt_buf_clear(&load->single_body);
 }
 
+// Returns whether it has read and verified all extents.
+static bool span_read_now(struct bookie_load *first) {
+    struct bookie_span *span = first->span;
+    if (!handle_get_now(first)) return false;  // it has checked the header of the file
+    if (!span->handle) {
+        char *path = path_of(first);
+        if (!rt_file_open_now(first->store->machine, path, RT_FILE_READ | RT_FILE_DIRECT,
+                              &span->handle, NULL))
+            span->opened = span->handle;
+        rt_free(path);
+        if (!span->opened) return false;
+    }
+    size_t got = 0;
+    if (rt_file_read_now(span->handle, span->offset, span->memory, span->size, &got)) return false;
+    for (struct bookie_load *load = first; load != span->last->chained; load = load->chained) {
+        const struct bookie_location *at = &load->location;
+        size_t start = at->offset - span->offset, end = end_of(at) - span->offset;
+        struct rt_bytes stored = RT_BYTES(span->memory + start, end - start);
+        struct bookie_extent_head head;
+        // The header comes first, because its sizes decide how much is written to the memory.
+        if (end > got || bookie_extent_head_decode(stored, &head) || !head_is(&head, at) ||
+            bookie_extent_open(stored, load->memory, &load->extent))
+            return false;
+    }
+    return true;
+}
+
+// After any failure of a span, each of its extents is read by itself. So one bad sector fails only
+// the extent that it belongs to.
 static void chain_run(struct rt_work *work) {
     struct bookie_load *load = rt_container_of(work, struct bookie_load, work);
-    for (; load; load = load->chained) load_read_now(load);
+    for (; load; load = load->chained) {
+        if (load->span && span_read_now(load))
+            load = load->span->last;
+        else
+            load_read_now(load);
+    }
 }
 
 // STARTING AND ENDING A LOAD
@@ -128,11 +192,20 @@ static void file_unuse(struct bookie_store *store, struct bookie_file *file) {
     if (--file->uses == 0 && file->is_removed) bookie_files_remove_doomed(store);
 }
 
+static void handle_keep(struct bookie_load *load, struct rt_file *opened, bool is_direct) {
+    if (!opened) return;
+    struct rt_file *extra =
+        bookie_files_give_handle(&load->store->files, load->file, opened, is_direct);
+    if (extra) bookie_handle_close_later(load->store, extra);
+}
+
 static void load_end(struct bookie_load *load) {
     struct bookie_store *store = load->store;
-    if (load->opened) {
-        struct rt_file *extra = bookie_files_give_handle(&store->files, load->file, load->opened);
-        if (extra) bookie_handle_close_later(store, extra);
+    handle_keep(load, load->opened, false);
+    if (load->span) {
+        handle_keep(load, load->span->opened, true);
+        rt_slab_drop(load->span->slab);
+        rt_free(load->span);
     }
     bookie_files_touch(&store->files, load->file);
     file_unuse(store, load->file);
@@ -144,7 +217,8 @@ static void load_end(struct bookie_load *load) {
         store->stats.disk_read_bytes += load->single_body.size;
     } else {
         store->stats.disk_read_bytes += BOOKIE_EXTENT_HEADER + load->location.stored_size;
-        if (!load->is_covered) bookie_read_cache_add(&store->read_cache, &load->extent, load->slab);
+        if (!load->is_covered)
+            bookie_read_cache_add(&store->read_cache, &load->extent, load->slab, load->charge);
     }
     rt_list_remove(&load->link);
     bookie_reads_loaded(load);
@@ -178,12 +252,96 @@ static void load_dequeue(struct bookie_load *load) {
     rt_list_remove(&load->queue_link);
     load->is_queued = false;
     store->reading.load_bytes += load->charge;
-    // The slab has room for the header, which is read with an uncompressed payload.
-    size_t size = BOOKIE_EXTENT_HEADER + (size_t)load->location.plain_size;
-    if (load->single < 0)
-        load->slab = rt_slab_get(rt_loop_slabs(store->loop), size, &store->read_budget);
     load->handle = load->file->handle;
 }
+
+// The slab has room for the header, which is read with an uncompressed payload.
+static void slab_give(struct bookie_load *load) {
+    struct bookie_store *store = load->store;
+    size_t size = BOOKIE_EXTENT_HEADER + (size_t)load->location.plain_size;
+    load->slab = rt_slab_get(rt_loop_slabs(store->loop), size, &store->read_budget);
+    load->memory = load->slab->data;
+}
+
+// SPANS
+
+// A read past the page cache holds the lock of its file, which a direct write would wait for.
+static bool gets_adds(const struct bookie_store *store, const struct bookie_file *file) {
+    if (bookie_pace_is_idle(&store->pace, rt_loop_now(store->loop))) return false;
+    rt_list_each (link, &store->direct.files) {
+        if (rt_container_of(link, struct bookie_direct_file, link)->id == file->record.id)
+            return true;
+    }
+    return false;
+}
+
+// Extents of a span may have the padding of a page between them.
+static bool continues_span(const struct bookie_load *first, const struct bookie_load *last,
+                           const struct bookie_load *next) {
+    uint64_t end = end_of(&last->location), offset = next->location.offset;
+    return offset >= end && offset - end < RT_FILE_ALIGN &&
+           end_of(&next->location) - first->location.offset <= SPAN_BYTES_MAX;
+}
+
+// Chains the queued loads of the span that begins with `first`. Returns its last load, or NULL if
+// it would be too small. The extents of a ledger may alternate between two files, so loads of other
+// files are passed over.
+static struct bookie_load *span_find(struct bookie_load *first) {
+    const struct bookie_reading *reading = &first->store->reading;
+    if (!first->is_bulk || gets_adds(first->store, first->file)) return NULL;
+    struct bookie_load *last = first;
+    size_t bytes = reading->load_bytes + first->charge;
+    for (struct rt_list *link = first->queue_link.next; link != &reading->queued;
+         link = link->next) {
+        struct bookie_load *next = rt_container_of(link, struct bookie_load, queue_link);
+        if (next->reads != first->reads || !next->is_bulk) break;
+        if (next->file != first->file) continue;
+        bytes += next->charge;
+        if (bytes > reading->load_bytes_max || !continues_span(first, last, next)) break;
+        last = last->chained = next;
+    }
+    if (end_of(&last->location) - first->location.offset >= SPAN_BYTES_MIN) return last;
+    for (struct bookie_load *load = first, *next; load; load = next) {
+        next = load->chained;
+        load->chained = NULL;
+    }
+    return NULL;
+}
+
+static struct bookie_span *span_new(const struct bookie_load *first, struct bookie_load *last) {
+    struct bookie_store *store = first->store;
+    struct bookie_span *span = RT_NEW(struct bookie_span);
+    const size_t page = RT_FILE_ALIGN;
+    span->offset = first->location.offset / page * page;
+    span->size = (end_of(&last->location) - span->offset + page - 1) / page * page;
+    span->slab = rt_slab_get_exact(rt_loop_slabs(store->loop), span->size + page);
+    rt_slab_recharge(span->slab, NULL, &store->read_budget);
+    span->memory = span->slab->data + -(uintptr_t)span->slab->data % page;
+    span->last = last;
+    span->handle = first->file->direct_handle;
+    return span;
+}
+
+// An uncompressed extent stays where the span has put it, and is charged for its part of the slab.
+static void span_begin(struct bookie_load *first, struct bookie_load *last) {
+    struct bookie_span *span = first->span = span_new(first, last);
+    size_t begin = 0;
+    for (struct bookie_load *load = first; load; load = load->chained) {
+        const struct bookie_location *at = &load->location;
+        size_t end = load == last ? span->slab->capacity : end_of(at) - span->offset;
+        if (at->stored_size < at->plain_size) {
+            slab_give(load);
+        } else {
+            load->slab = rt_slab_hold(span->slab);
+            load->memory = span->memory + (at->offset - span->offset);
+            load->charge = end - begin;
+        }
+        begin = end;
+        load_dequeue(load);
+    }
+}
+
+// CHAINS: the loads of one trip to a worker
 
 static bool shares_trip(const struct bookie_load *load) {
     return load->single >= 0 ||
@@ -191,8 +349,7 @@ static bool shares_trip(const struct bookie_load *load) {
 }
 
 static bool is_neighbour(const struct bookie_location *last, const struct bookie_location *next) {
-    return next->file == last->file &&
-           next->offset == last->offset + BOOKIE_EXTENT_HEADER + last->stored_size;
+    return next->file == last->file && next->offset == end_of(last);
 }
 
 static bool may_follow(const struct bookie_load *first, const struct bookie_load *last,
@@ -204,7 +361,7 @@ static bool may_follow(const struct bookie_load *first, const struct bookie_load
             bytes + next->location.plain_size <= NEIGHBOURS_BYTES);
 }
 
-static void chain_submit(struct bookie_load *first) {
+static void plain_chain(struct bookie_load *first) {
     struct bookie_store *store = first->store;
     struct bookie_load *last = first;
     load_dequeue(first);
@@ -216,6 +373,29 @@ static void chain_submit(struct bookie_load *first) {
         load_dequeue(next);
         last = last->chained = next;
     }
+    for (struct bookie_load *load = first; load; load = load->chained) {
+        if (load->single < 0) slab_give(load);
+    }
+}
+
+// Returns false if no span begins with this load.
+static bool spans_chain(struct bookie_load *first) {
+    const struct bookie_reading *reading = &first->store->reading;
+    struct bookie_load *last = NULL;
+    for (struct bookie_load *next = first; next && next->reads == first->reads;) {
+        struct bookie_load *end = span_find(next);
+        if (!end) break;
+        span_begin(next, end);
+        if (last) last->chained = next;
+        last = end;
+        next = reading->load_count >= BUSY_TRIPS ? load_peek(reading) : NULL;
+    }
+    return last != NULL;
+}
+
+static void chain_submit(struct bookie_load *first) {
+    struct bookie_store *store = first->store;
+    if (!spans_chain(first)) plain_chain(first);
     store->reading.jobs++;
     store->reading.load_count++;
     rt_work_submit(&first->work, store->loop, chain_run, chain_ran, "store.read");
@@ -240,6 +420,7 @@ rt_err bookie_load_start(struct bookie_reads *reads, const struct bookie_locatio
     load->location = *location;
     load->is_covered = is_covered;
     load->single = single;
+    load->is_bulk = single < 0 && reads->batch_bytes >= BULK_BYTES;
     load->file = file;
     load->charge = rt_slab_charge_size(BOOKIE_EXTENT_HEADER + (size_t)location->plain_size);
     file->uses++;

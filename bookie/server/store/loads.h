@@ -1,4 +1,8 @@
 // Loads: reads of extents from disk. All reads of entries in the same extent share one load.
+//
+// A SPAN is a row of extents that are neighbours in a file. One read takes it past the page cache
+// into one slab, from which the entries go to their readers by reference. Only large batch reads
+// form spans: the others gain more from the kernel's read-ahead.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_LOADS_H
 #define GEMINGA_BOOKIE_SERVER_STORE_LOADS_H
 
@@ -12,6 +16,7 @@ struct bookie_load {
     struct bookie_location location;
     bool is_covered;  // a newer extent overlaps it, or the index has changed: it is not cached
     bool is_queued;
+    bool is_bulk;        // of a large batch read: it may be part of a span
     int64_t single;      // the only entry that is read (single_read.h); -1: the whole extent
     struct rt_list ops;  // struct bookie_read_op; empty: read-ahead
     // Used by the worker.
@@ -20,7 +25,9 @@ struct bookie_load {
     struct bookie_file *file;     // counted in file->uses
     struct rt_file *handle;       // the file's handle, if it had one when the job was submitted
     struct rt_file *opened;       // a handle that the worker has opened
+    struct bookie_span *span;     // that begins with this load; NULL: none
     struct rt_slab *slab;
+    uint8_t *memory;  // in the slab, for the header and the uncompressed payload
     size_t charge;
     struct bookie_extent extent;
     struct rt_buf single_body;  // empty: the extent has to be loaded after all
@@ -51,7 +58,7 @@ struct bookie_target {
     bool is_covered;
     rt_err err;
 };
-enum { BOOKIE_TARGETS_MAX = 64, BOOKIE_AHEAD_MAX = 32 };
+enum { BOOKIE_TARGETS_MAX = 64, BOOKIE_AHEAD_MAX = 64 };
 // An extent that a sequential reader will probably need next.
 struct bookie_ahead {
     struct bookie_location location;
@@ -75,6 +82,7 @@ struct bookie_reads {
     unsigned target_count;
     struct bookie_ahead ahead[BOOKIE_AHEAD_MAX];
     unsigned ahead_count;
+    size_t batch_bytes;  // of all extents that the lookup has found for batch reads
 };
 
 #endif

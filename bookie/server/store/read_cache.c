@@ -5,7 +5,7 @@
 
 #include "runtime/mem.h"
 
-enum { BUCKETS_MIN = 64, OVERHEAD = 192 };
+enum { BUCKETS_MIN = 64, OVERHEAD = 192, KEPT_DIVISOR = 4 };
 
 // The cached extents of one ledger, sorted by first entry.
 struct bookie_extents_of {
@@ -85,13 +85,9 @@ static size_t place_of(const struct bookie_extents_of *of, int64_t entry) {
     return low;
 }
 
-static size_t charge_of(const struct bookie_cached_extent *cached) {
-    return rt_slab_charge_size(cached->slab->capacity);
-}
-
 static void extent_free(struct bookie_read_cache *cache, struct bookie_cached_extent *cached) {
     rt_list_remove(&cached->lru);
-    cache->bytes -= charge_of(cached);
+    cache->bytes -= cached->charge;
     rt_budget_release(cache->budget, OVERHEAD);
     rt_slab_drop(cached->slab);
     rt_free(cached);
@@ -171,19 +167,20 @@ static void extent_insert(struct bookie_extents_of *of, struct bookie_cached_ext
 }
 
 void bookie_read_cache_add(struct bookie_read_cache *cache, const struct bookie_extent *extent,
-                           struct rt_slab *slab) {
+                           struct rt_slab *slab, size_t charge) {
     struct bookie_extents_of *of = ledger_find(cache, extent->head.ledger);
     if (!of) of = ledger_add(cache, extent->head.ledger);
     overlapped_drop(cache, of, &extent->head);
     struct bookie_cached_extent *cached = RT_NEW(struct bookie_cached_extent);
     cached->slab = rt_slab_hold(slab);
     cached->extent = *extent;
+    cached->charge = charge;
     cached->owner = of;
     rt_list_push_back(&cache->lru, &cached->lru);
-    cache->bytes += charge_of(cached);
+    cache->bytes += charge;
     rt_budget_charge(cache->budget, OVERHEAD);
     extent_insert(of, cached);
-    while (!rt_list_is_empty(&cache->lru) && rt_budget_used(cache->budget) > cache->limit_bytes) {
+    while (cache->bytes > cache->limit_bytes / KEPT_DIVISOR &&
+           rt_budget_used(cache->budget) > cache->limit_bytes)
         extent_evict(cache);
-    }
 }

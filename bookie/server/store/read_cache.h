@@ -5,7 +5,8 @@
 // the entry is absent.
 //
 // The memory of an extent is charged to a budget until its last slice is dropped. The cache evicts
-// extents while the budget is over its limit.
+// extents while the budget is over its limit, but keeps a quarter of that limit. If slices could
+// take all, each entry of a batch read would load its extent again.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_READ_CACHE_H
 #define GEMINGA_BOOKIE_SERVER_STORE_READ_CACHE_H
 
@@ -16,6 +17,7 @@ struct bookie_cached_extent {
     struct rt_list lru;
     struct rt_slab *slab;         // holds a reference
     struct bookie_extent extent;  // borrows from the slab
+    size_t charge;                // its part of the slab, which extents may share
     struct bookie_extents_of *owner;
 };
 
@@ -39,7 +41,7 @@ bool bookie_read_cache_covers(const struct bookie_read_cache *cache, int64_t led
                               int64_t last);
 // Adds an extent and takes a reference to the slab. Drops the extents that it overlaps.
 void bookie_read_cache_add(struct bookie_read_cache *cache, const struct bookie_extent *extent,
-                           struct rt_slab *slab);
+                           struct rt_slab *slab, size_t charge);
 void bookie_read_cache_drop(struct bookie_read_cache *cache, int64_t ledger);
 
 #endif

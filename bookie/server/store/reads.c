@@ -219,11 +219,16 @@ static void look_run(struct rt_work *work) {
     struct bookie_finder finder;
     bookie_finder_init(&finder, reads->store->kv, NULL, reads->ledger_id, reads->span_max);
     reads->ahead_count = 0;
+    reads->batch_bytes = 0;
     for (unsigned i = 0; i < reads->target_count; i++) {
         struct bookie_target *target = &reads->targets[i];
         target->err = target_look(&finder, target);
-        if (!target->err && target->ahead > 1) ahead_look(reads, &finder, target);
+        if (target->err || target->ahead <= 1) continue;
+        ahead_look(reads, &finder, target);
+        reads->batch_bytes += target->location.stored_size;
     }
+    for (unsigned i = 0; i < reads->ahead_count; i++)
+        reads->batch_bytes += reads->ahead[i].location.stored_size;
     bookie_finder_fini(&finder);
 }
 

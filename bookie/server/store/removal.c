@@ -34,8 +34,7 @@ static void name_remove_now(struct bookie_removal *removal) {
     struct bookie_file *file = removal->file;
     const char *directory = removal->store->dirs[file->record.dir].path;
     char *path = bookie_file_path(directory, file->record.id);
-    if (file->handle) rt_file_close_now(file->handle);
-    file->handle = NULL;
+    bookie_file_close_now(file);
     if (removal->size && rt_file_open_now(machine, path, RT_FILE_WRITE, &removal->unnamed, NULL)) {
         removal->unnamed = NULL;
         removal->size = 0;  // it is freed at once
