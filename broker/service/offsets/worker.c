@@ -4,6 +4,9 @@
 
 // A read may bring more than it was asked for, so tiny limits must not let all start at once.
 enum { RESERVED_BYTES_MIN = 256 << 10 };
+// No read begins in the last sixteenth of a visit's room: it would take a whole extent from the
+// disk for a few entries.
+enum { LAST_ROOM_DIVISOR = 16 };
 // Reads are announced for the items that get their turn in this many visits.
 enum { ANNOUNCED_VISITS = 2 };
 
@@ -121,7 +124,8 @@ static void item_read(struct broker_worker_item *item) {
 // the room if most of what was fetched for it would have to be fetched again.
 static bool next_has_room(const struct broker_poll_worker *worker) {
     size_t used = worker->read_bytes + worker->reserved_bytes;
-    if (used >= worker->room_bytes || rt_list_is_empty(&worker->readable)) return false;
+    size_t full = worker->room_bytes - worker->room_bytes / LAST_ROOM_DIVISOR;
+    if (used >= full || rt_list_is_empty(&worker->readable)) return false;
     const struct broker_worker_item *item =
         rt_container_of(worker->readable.next, struct broker_worker_item, link);
     return !used || !item->is_fetched || item->shown.polled.count ||

@@ -10,6 +10,7 @@ enum { ATTEMPTS_MAX = 100, ATTEMPT_MS = 200 };
 static const struct sim_kafka_partition only = {"t", 0};
 
 struct sim_kafka_client reading;
+unsigned reading_log_reads;
 
 void reading_find_leader(void) {
     sim_kafka_find_leader(&reading, only);

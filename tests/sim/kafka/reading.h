@@ -9,6 +9,7 @@
 enum { READING_VERSION = 12 };
 
 extern struct sim_kafka_client reading;
+extern unsigned reading_log_reads;  // of all topics; counted by the wrapper in test_losses.c
 
 void reading_find_leader(void);
 struct proto_kafka_fetch_request *reading_request(int64_t offset);

@@ -85,6 +85,27 @@ Test(sim_kafka_fetch, the_first_batch_may_exceed_the_limits) {
     reading_close();
 }
 
+static unsigned log_reads_of_fetch(int64_t offset, int32_t max_bytes) {
+    struct proto_kafka_fetch_request *request = reading_request(offset);
+    request->max_bytes = max_bytes;
+    unsigned before = reading_log_reads;
+    cr_assert_eq(reading_partition(reading_call(request))->error_code, 0);
+    return reading_log_reads - before;
+}
+
+// After a small entry, another one of its size would still fit into the response.
+Test(sim_kafka_fetch, begins_no_read_for_the_last_bytes_of_a_response) {
+    BEGIN(SIM_KAFKA_FLAGS, "--managedLedgerMaxEntriesPerLedger=1000");
+    for (unsigned i = 0; i < 60; i++) publish_bytes(i % 2 ? 10 : 1500);
+    reading_find_leader();
+    (void)log_reads_of_fetch(0, 1 << 20);  // counts the offsets, and finds the mean size
+    unsigned reads = 0;
+    for (int32_t max_bytes = 32000; max_bytes < 35000; max_bytes += 400)
+        reads += log_reads_of_fetch(0, max_bytes);
+    cr_assert_leq(reads, 30, "%u reads", reads);  // filling the last bytes would take 41
+    reading_close();
+}
+
 static const struct proto_kafka_fetch_response_partition *committed_from(int64_t offset) {
     struct proto_kafka_fetch_request *request = reading_request(offset);
     request->isolation_level = 1;

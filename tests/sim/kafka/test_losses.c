@@ -52,6 +52,7 @@ static bool is_offloaded(const struct managed_ledger *ledger, uint64_t ordinal) 
 // As from bookies, a read ends in front of a faulty entry, or fails if it begins there.
 void __wrap_managed_ledger_read(struct managed_ledger *ledger, struct managed_read *read,
                                 managed_read_done_fn *done) {
+    reading_log_reads++;
     if (store_hangs && is_offloaded(ledger, read->first)) {
         cr_assert_lt(hung_count, ENTRIES_MAX);
         hung_reads[hung_count++] = (struct hung_read){ledger, read, done};
