@@ -17,15 +17,6 @@ bool proto_decimal_read(struct rt_bytes text, int64_t *value) {
     return true;
 }
 
-struct rt_bytes proto_decimal_print(int64_t value, char digits[PROTO_DECIMAL_SIZE]) {
-    char *const end = digits + PROTO_DECIMAL_SIZE, *at = end;
-    uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    do *--at = (char)('0' + rest % 10);
-    while (rest /= 10);
-    if (value < 0) *--at = '-';
-    return RT_BYTES(at, (size_t)(end - at));
-}
-
 struct rt_bytes proto_text_take(struct rt_bytes *text, char separator) {
     const uint8_t *at = text->size ? memchr(text->data, separator, text->size) : NULL;
     size_t size = at ? (size_t)(at - text->data) : text->size;

@@ -6,9 +6,6 @@
 
 // Parses the whole text as digits with an optional minus. False: not a number, or out of range.
 bool proto_decimal_read(struct rt_bytes text, int64_t *value);
-enum { PROTO_DECIMAL_SIZE = 20 };
-// Returns the text of a number, which lies in `digits` and has no NUL.
-struct rt_bytes proto_decimal_print(int64_t value, char digits[PROTO_DECIMAL_SIZE]);
 // Takes the text before the separator and skips the separator. Takes the rest if there is none.
 struct rt_bytes proto_text_take(struct rt_bytes *text, char separator);
 

@@ -20,13 +20,13 @@ gem_library(gem_runtime
         real/listener_tcp.c real/loop_thread.c real/machine.c real/measure.c real/poller.c real/process.c
         real/process_metrics.c real/reaper.c real/resolver.c real/service.c real/signals.c real/socket_file.c
         real/stream_tcp.c real/terminal.c real/thread.c real/tls/expiry.c real/work_pool.c
-        small_file.c text/base64.c text/form.c text/pattern.c text/pattern_compiler.c
+        small_file.c text/base64.c text/base64_wide.c text/form.c text/pattern.c text/pattern_compiler.c
         text/text_file.c text/time_text.c
         tls/tls_context.c tls/tls_jks.c tls/tls_jwk.c tls/tls_keys.c tls/tls_renew.c tls/tls_rules.c tls/tls_store.c
         tls/tls_issue.c tls/tls_stream.c tls/tls_subject.c tls/tls_verify.c
         compression/framing.c compression/gunzip.c
         damage/damage.c damage/damage_log.c
-        json/json.c json/write.c
+        json/json.c json/load.c json/strings.c json/write.c
         login/login_budget.c
     DEPENDS gem::lz4 gem::snappy gem::zlib gem::zstd gem::ssl gem::crypto gem::jansson)
 

@@ -33,15 +33,23 @@ size_t rt_utf8_decode(struct rt_bytes bytes, uint32_t *code) {
     return size;
 }
 
+// Returns the number of leading ASCII bytes.
+static size_t ascii_size(const uint8_t *data, size_t size) {
+    size_t at = 0;
+    for (uint64_t words[2]; size - at >= sizeof(words); at += sizeof(words)) {
+        memcpy(words, data + at, sizeof(words));
+        if ((words[0] | words[1]) & UINT64_C(0x8080808080808080)) break;
+    }
+    while (at < size && data[at] < 0x80) at++;
+    return at;
+}
+
 size_t rt_utf8_valid_size(struct rt_bytes bytes) {
     size_t at = 0;
-    // Most texts are ASCII, or begin so.
-    for (uint64_t word; bytes.size - at >= sizeof(word); at += sizeof(word)) {
-        memcpy(&word, bytes.data + at, sizeof(word));
-        if (word & UINT64_C(0x8080808080808080)) break;
-    }
     while (at < bytes.size) {
-        size_t size = rt_utf8_decode(RT_BYTES(bytes.data + at, bytes.size - at), NULL);
+        const struct rt_bytes rest = RT_BYTES(bytes.data + at, bytes.size - at);
+        const size_t size =
+            rest.data[0] < 0x80 ? ascii_size(rest.data, rest.size) : rt_utf8_decode(rest, NULL);
         if (size == 0) break;
         at += size;
     }

@@ -11,7 +11,7 @@ from source import Report, load, root_from_arguments
 # The runtime's headers without port, clock or log: all that pure code may see.
 PURE = {f"runtime/{name}.h"
         for name in ("err", "bytes", "arena", "list", "mem", "planted", "random", "digest/crc32",
-                     "digest/crc32c", "digest/md5", "digest/sha1", "text/hex", "utf8")}
+                     "digest/crc32c", "digest/md5", "digest/sha1", "json/strings", "text/decimal", "text/hex", "utf8")}
 
 # Module: what it may include beside itself. "pure" stands for the headers above.
 MAY_INCLUDE = {

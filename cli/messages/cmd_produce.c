@@ -53,7 +53,7 @@ static const struct rt_option options[] = {
      AT(json),
      .fallback = "false",
      .help = "Each line of a file is a message as 'read --json' prints it, with its key, "
-             "properties and event time. Disables batching."},
+             "properties and event time. A batch has messages of one key."},
     {.name = "partitioning",
      .type = RT_OPTION_CHOICE,
      AT(partitioning),
@@ -401,8 +401,9 @@ static void on_start(struct pulsar_run *run) {
         .properties = &report,
         .properties_count = 1,
         .compression = (enum proto_pulsar_compression)config->compression,
+        .no_batching = config->no_batching || config->chunking,
         // A batch with several keys would go to one consumer of a Key_Shared subscription.
-        .no_batching = config->no_batching || config->chunking || config->json,
+        .batch_by_key = config->json,
         .chunking = config->chunking,
         .schema = produce->has_schema ? &produce->schema : NULL};
     produce->owner = (struct client_producer_owner){.opened = on_opened, .has_room = on_room};

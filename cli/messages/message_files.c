@@ -8,21 +8,28 @@
 #include "runtime/host.h"
 #include "runtime/text_file.h"
 
-enum { LINE_MIB_MAX = 512 };
+enum { LINE_MIB_MAX = 512, BLOCK_SIZE = 64 << 10 };
 
 static const char command_name[] = "produce";
 
 // Reads a line without its line feed. RT_ENOTFOUND: the file has ended.
-static rt_err line_read(FILE *file, struct rt_buf *line) {
-    int c = 0;
+static rt_err line_read(struct message_files *files, FILE *file) {
+    struct rt_buf *line = &files->line;
     rt_buf_clear(line);
-    while ((c = getc_unlocked(file)) != EOF && c != '\n') {
-        if (line->size == (size_t)LINE_MIB_MAX << 20) return RT_ETOOBIG;
-        rt_buf_reserve(line, 1);
-        line->data[line->size++] = (uint8_t)c;
+    rt_buf_reserve(&files->block, BLOCK_SIZE);
+    for (;;) {
+        if (!files->unread.size)
+            files->unread =
+                RT_BYTES(files->block.data, fread(files->block.data, 1, BLOCK_SIZE, file));
+        const struct rt_bytes unread = files->unread;
+        if (!unread.size) return ferror(file) ? RT_EIO : line->size ? RT_OK : RT_ENOTFOUND;
+        const uint8_t *end = memchr(unread.data, '\n', unread.size);
+        const size_t size = end ? (size_t)(end - unread.data) : unread.size;
+        if (line->size + size > (size_t)LINE_MIB_MAX << 20) return RT_ETOOBIG;
+        rt_buf_append(line, RT_BYTES(unread.data, size));
+        files->unread = rt_bytes_skip(unread, end ? size + 1 : size);
+        if (end) return RT_OK;
     }
-    if (ferror(file)) return RT_EIO;
-    return c == EOF && !line->size ? RT_ENOTFOUND : RT_OK;
 }
 
 // Returns the line without white space in front.
@@ -38,7 +45,7 @@ static rt_err message_read(struct message_files *files, FILE *file, uint64_t *li
                            struct rt_why *why) {
     rt_err err = RT_OK;
     do {
-        err = line_read(file, &files->line);
+        err = line_read(files, file);
         ++*line_number;
         if (!err && rt_text_decode(&files->line, NULL))
             return rt_why_set(why, RT_EINVAL, "the file is not text; save it as UTF-8");
@@ -136,6 +143,7 @@ const struct client_payload *message_files_next(struct message_files *files) {
 void message_files_fini(struct message_files *files) {
     for (size_t i = 0; i < files->file_count; i++) fclose(files->files[i]);
     rt_free(files->files);
+    rt_buf_fini(&files->block);
     rt_buf_fini(&files->line);
     rt_arena_fini(&files->arena);
 }

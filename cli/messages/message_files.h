@@ -14,7 +14,8 @@ struct message_files {
     size_t file_count, current;
     uint64_t message_count;
     uint32_t partitions;  // one more than the highest that a message names; 0: none does
-    struct rt_buf line;
+    struct rt_buf block, line;
+    struct rt_bytes unread;  // the rest of `block`; empty whenever a file has ended
     struct rt_arena arena;
     struct client_payload message;
 };

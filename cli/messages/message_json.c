@@ -1,13 +1,16 @@
 #include "cli/messages/message_json.h"
 
 #include <jansson.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "broker/names/topic.h"
 #include "cli/zk/zk_print.h"
+#include "runtime/json/load.h"
+#include "runtime/json/strings.h"
 #include "runtime/text/base64.h"
 #include "runtime/utf8.h"
+
+enum { USUAL_MEMBERS_SIZE = 512 };  // of a line without its content
 
 // WRITING
 
@@ -38,83 +41,146 @@ static bool properties_fit_an_object(const struct client_message *message) {
     return fit;
 }
 
-static void properties_encode(const struct client_message *message, json_t *json) {
-    const struct proto_pulsar_property *properties = message->properties;
-    json_t *inner = rt_json_set(json, RT_BYTES_LITERAL("properties"), json_object());
-    for (size_t i = 0; i < message->properties_count; i++) {
-        if (!has_nul(properties[i].key))
-            zk_json_pair(inner, properties[i].key, or_empty(properties[i].value));
-    }
-    if (properties_fit_an_object(message)) return;
-    json_t *list = rt_json_set(json, RT_BYTES_LITERAL("propertiesBase64"), json_array());
-    for (size_t i = 0; i < message->properties_count; i++) {
-        json_array_append_new(list, json_pack("[o,o]", zk_json_base64(properties[i].key),
-                                              zk_json_base64(properties[i].value)));
+static void base64_print(struct rt_bytes bytes, struct rt_buf *out) {
+    rt_buf_append(out, RT_BYTES_LITERAL("\""));
+    rt_base64_encode(bytes, false, out);
+    rt_buf_append(out, RT_BYTES_LITERAL("\""));
+}
+
+static void field_print(const char *name, struct rt_bytes value, struct rt_buf *out) {
+    rt_buf_append(out, RT_BYTES_LITERAL(",\""));
+    rt_buf_append(out, rt_bytes_of(name));
+    if (is_text(value)) {
+        rt_buf_append(out, RT_BYTES_LITERAL("\":"));
+        rt_json_print_string(value, out);
+    } else {
+        rt_buf_append(out, RT_BYTES_LITERAL("Base64\":"));
+        base64_print(value, out);
     }
 }
 
+// The object shows what it can hold, and the list has everything.
+static void unfit_properties_print(const struct client_message *message, struct rt_buf *out) {
+    const struct proto_pulsar_property *properties = message->properties;
+    json_t *object = json_object();
+    for (size_t i = 0; i < message->properties_count; i++) {
+        if (!has_nul(properties[i].key))
+            zk_json_pair(object, properties[i].key, or_empty(properties[i].value));
+    }
+    rt_json_print(object, out);
+    json_decref(object);
+    rt_buf_append(out, RT_BYTES_LITERAL(",\"propertiesBase64\":"));
+    for (size_t i = 0; i < message->properties_count; i++) {
+        rt_buf_append(out, rt_bytes_of(i ? "],[" : "[["));
+        base64_print(properties[i].key, out);
+        rt_buf_append(out, RT_BYTES_LITERAL(","));
+        base64_print(properties[i].value, out);
+    }
+    rt_buf_append(out, RT_BYTES_LITERAL("]]"));
+}
+
+static void properties_print(const struct client_message *message, struct rt_buf *out) {
+    rt_buf_append(out, RT_BYTES_LITERAL(",\"properties\":"));
+    if (!properties_fit_an_object(message)) return unfit_properties_print(message, out);
+    rt_buf_append(out, RT_BYTES_LITERAL("{"));
+    for (size_t i = 0; i < message->properties_count; i++) {
+        if (i) rt_buf_append(out, RT_BYTES_LITERAL(","));
+        rt_json_print_string(message->properties[i].key, out);
+        rt_buf_append(out, RT_BYTES_LITERAL(":"));
+        rt_json_print_string(message->properties[i].value, out);
+    }
+    rt_buf_append(out, RT_BYTES_LITERAL("}"));
+}
+
+static void number_print(const char *prefix, int64_t number, struct rt_buf *out) {
+    rt_buf_append(out, rt_bytes_of(prefix));
+    rt_json_print_number(number, out);
+}
+
 void message_json_encode(const struct client_message *message, int64_t offset, struct rt_buf *out) {
-    char id[96];
-    const struct client_id *at = &message->id;
-    int size = snprintf(id, sizeof(id), "%lld:%lld:%d", (long long)at->ledger, (long long)at->entry,
-                        at->partition);
-    if (at->batch_index >= 0)
-        snprintf(id + size, sizeof(id) - (size_t)size, ":%d", at->batch_index);
-    json_t *json = json_object();
-    rt_json_set_text(json, "messageId", rt_bytes_of(id));
-    rt_json_set_text(json, "topic", rt_bytes_of(message->topic));
-    if (offset >= 0) rt_json_set_number(json, "offset", offset);
-    if (message->has_key) zk_json_data(json, "key", or_empty(message->key));
-    if (message->has_key && message->key_is_base64) rt_json_set_bool(json, "keyIsBase64", true);
-    if (message->has_ordering_key)
-        zk_json_data(json, "orderingKey", or_empty(message->ordering_key));
-    properties_encode(message, json);
-    rt_json_set_number(json, "publishTime", (int64_t)message->publish_time_ms);
+    rt_buf_reserve(out, message->data.size + USUAL_MEMBERS_SIZE);
+    number_print("{\"messageId\":\"", message->id.ledger, out);
+    number_print(":", message->id.entry, out);
+    number_print(":", message->id.partition, out);
+    if (message->id.batch_index >= 0) number_print(":", message->id.batch_index, out);
+    rt_buf_append(out, RT_BYTES_LITERAL("\",\"topic\":"));
+    rt_json_print_string(rt_bytes_of(message->topic), out);
+    if (offset >= 0) number_print(",\"offset\":", offset, out);
+    if (message->has_key) field_print("key", message->key, out);
+    if (message->has_key && message->key_is_base64)
+        rt_buf_append(out, RT_BYTES_LITERAL(",\"keyIsBase64\":true"));
+    if (message->has_ordering_key) field_print("orderingKey", message->ordering_key, out);
+    properties_print(message, out);
+    number_print(",\"publishTime\":", (int64_t)message->publish_time_ms, out);
     if (message->event_time_ms)
-        rt_json_set_number(json, "eventTime", (int64_t)message->event_time_ms);
-    rt_json_set_number(json, "redeliveryCount", message->redelivery_count);
-    rt_json_set_text(json, "producerName", message->producer_name);
-    rt_json_set_number(json, "sequenceId", (int64_t)message->sequence_id);
-    if (!message->is_null) zk_json_data(json, "content", or_empty(message->data));
-    rt_json_print(json, out);
-    json_decref(json);
+        number_print(",\"eventTime\":", (int64_t)message->event_time_ms, out);
+    number_print(",\"redeliveryCount\":", message->redelivery_count, out);
+    rt_buf_append(out, RT_BYTES_LITERAL(",\"producerName\":"));
+    rt_json_print_string(message->producer_name, out);
+    number_print(",\"sequenceId\":", (int64_t)message->sequence_id, out);
+    if (!message->is_null) field_print("content", message->data, out);
+    rt_buf_append(out, RT_BYTES_LITERAL("}"));
 }
 
 // READING
 
+// A member in Base64 follows its plain form. The members behind TOPIC are accepted and ignored.
+enum member {
+    CONTENT,
+    CONTENT_BASE64,
+    KEY,
+    KEY_BASE64,
+    ORDERING_KEY,
+    ORDERING_KEY_BASE64,
+    PROPERTIES,
+    PROPERTIES_BASE64,
+    KEY_IS_BASE64,
+    EVENT_TIME,
+    TOPIC,
+    MESSAGE_ID,
+    SEQUENCE_ID,
+    REDELIVERY_COUNT,
+    PRODUCER_NAME,
+    PUBLISH_TIME,
+    OFFSET,
+    MEMBERS
+};
+
+static const char *const member_names[MEMBERS] = {[CONTENT] = "content",
+                                                  [CONTENT_BASE64] = "contentBase64",
+                                                  [KEY] = "key",
+                                                  [KEY_BASE64] = "keyBase64",
+                                                  [ORDERING_KEY] = "orderingKey",
+                                                  [ORDERING_KEY_BASE64] = "orderingKeyBase64",
+                                                  [PROPERTIES] = "properties",
+                                                  [PROPERTIES_BASE64] = "propertiesBase64",
+                                                  [KEY_IS_BASE64] = "keyIsBase64",
+                                                  [EVENT_TIME] = "eventTime",
+                                                  [TOPIC] = "topic",
+                                                  [MESSAGE_ID] = "messageId",
+                                                  [SEQUENCE_ID] = "sequenceId",
+                                                  [REDELIVERY_COUNT] = "redeliveryCount",
+                                                  [PRODUCER_NAME] = "producerName",
+                                                  [PUBLISH_TIME] = "publishTime",
+                                                  [OFFSET] = "offset"};
+
 struct decoding {
-    json_t *object;
+    json_t *members[MEMBERS];  // NULL: missing or null
+    const char *unknown;       // the first other name; NULL: none
     struct rt_arena *arena;
     struct rt_why *why;
 };
 
-// A mistyped "content" must not become a null value, which deletes its key in a compacted topic.
-static rt_err members_check(const struct decoding *decoding) {
-    static const char *const known[] = {"content",           "contentBase64",   "key",
-                                        "keyBase64",         "keyIsBase64",     "orderingKey",
-                                        "orderingKeyBase64", "properties",      "propertiesBase64",
-                                        "eventTime",         "messageId",       "topic",
-                                        "sequenceId",        "redeliveryCount", "producerName",
-                                        "publishTime",       "offset"};
-    enum { KNOWN = sizeof(known) / sizeof(known[0]) };
+static void members_find(struct decoding *decoding, json_t *object) {
     const char *name;
-    const json_t *value;
-    json_object_foreach(decoding->object, name, value) {
+    json_t *value;
+    json_object_foreach(object, name, value) {
         size_t i = 0;
-        while (i < KNOWN && strcmp(known[i], name) != 0) i++;
-        if (i == KNOWN)
-            return rt_why_set(decoding->why, RT_EINVAL,
-                              "unknown member \"%.60s\"; a message has content, key, properties "
-                              "and eventTime",
-                              name);
+        while (i < MEMBERS && (member_names[i][0] != name[0] || strcmp(member_names[i], name) != 0))
+            i++;
+        if (i < MEMBERS && !json_is_null(value)) decoding->members[i] = value;
+        if (i == MEMBERS && !decoding->unknown) decoding->unknown = name;
     }
-    return RT_OK;
-}
-
-// Returns NULL if the member is missing or null.
-static json_t *member_of(const struct decoding *decoding, const char *name) {
-    json_t *value = json_object_get(decoding->object, name);
-    return json_is_null(value) ? NULL : value;
 }
 
 static rt_err bytes_decode(const struct decoding *decoding, const json_t *value, bool is_base64,
@@ -129,12 +195,11 @@ static rt_err bytes_decode(const struct decoding *decoding, const json_t *value,
     return err ? rt_why_set(decoding->why, RT_EINVAL, "%s is not Base64", name) : RT_OK;
 }
 
-// Reads the member `name` or the one with Base64 behind that name.
-static rt_err field_decode(const struct decoding *decoding, const char *name, bool *is_given,
+// Reads the member `plain`, or its form in Base64.
+static rt_err field_decode(const struct decoding *decoding, enum member plain, bool *is_given,
                            struct rt_bytes *bytes) {
-    char second[32];
-    snprintf(second, sizeof(second), "%sBase64", name);
-    const json_t *text = member_of(decoding, name), *encoded = member_of(decoding, second);
+    const char *name = member_names[plain], *second = member_names[plain + 1];
+    const json_t *text = decoding->members[plain], *encoded = decoding->members[plain + 1];
     *is_given = text || encoded;
     if (text && encoded)
         return rt_why_set(decoding->why, RT_EINVAL, "both %s and %s are given", name, second);
@@ -160,8 +225,8 @@ static rt_err property_list_decode(const struct decoding *decoding, const json_t
 }
 
 static rt_err properties_decode(const struct decoding *decoding, struct client_payload *payload) {
-    json_t *object = member_of(decoding, "properties"), *value;
-    const json_t *list = member_of(decoding, "propertiesBase64");
+    json_t *object = decoding->members[PROPERTIES], *value;
+    const json_t *list = decoding->members[PROPERTIES_BASE64];
     const char *key;
     if (object && !json_is_object(object))
         return rt_why_set(decoding->why, RT_EINVAL, "properties is not an object");
@@ -182,7 +247,7 @@ static rt_err properties_decode(const struct decoding *decoding, struct client_p
 }
 
 static void partition_decode(const struct decoding *decoding, struct client_payload *payload) {
-    const char *topic = json_string_value(member_of(decoding, "topic"));
+    const char *topic = json_string_value(decoding->members[TOPIC]);
     struct broker_name name;
     if (!topic || broker_name_parse(rt_bytes_of(topic), &name) || name.partition < 0) return;
     payload->has_partition = true;
@@ -190,20 +255,24 @@ static void partition_decode(const struct decoding *decoding, struct client_payl
 }
 
 static rt_err object_decode(const struct decoding *decoding, struct client_payload *payload) {
-    const json_t *time = member_of(decoding, "eventTime");
-    const json_t *is_base64 = member_of(decoding, "keyIsBase64");
+    const json_t *time = decoding->members[EVENT_TIME];
+    const json_t *is_base64 = decoding->members[KEY_IS_BASE64];
     bool has_content = false;
-    if (!json_is_object(decoding->object))
-        return rt_why_set(decoding->why, RT_EINVAL, "the line is not a JSON object");
     if (time && !json_is_integer(time))
         return rt_why_set(decoding->why, RT_EINVAL, "eventTime is not a whole number");
     if (is_base64 && !json_is_boolean(is_base64))
         return rt_why_set(decoding->why, RT_EINVAL, "keyIsBase64 is not true or false");
-    rt_err err = members_check(decoding);
-    if (!err) err = field_decode(decoding, "content", &has_content, &payload->data);
-    if (!err) err = field_decode(decoding, "key", &payload->has_key, &payload->key);
+    // A mistyped "content" must not become a null value, which deletes its key in a compacted
+    // topic.
+    if (decoding->unknown)
+        return rt_why_set(
+            decoding->why, RT_EINVAL,
+            "unknown member \"%.60s\"; a message has content, key, properties and eventTime",
+            decoding->unknown);
+    rt_err err = field_decode(decoding, CONTENT, &has_content, &payload->data);
+    if (!err) err = field_decode(decoding, KEY, &payload->has_key, &payload->key);
     if (!err)
-        err = field_decode(decoding, "orderingKey", &payload->has_ordering_key,
+        err = field_decode(decoding, ORDERING_KEY, &payload->has_ordering_key,
                            &payload->ordering_key);
     if (!err) err = properties_decode(decoding, payload);
     partition_decode(decoding, payload);
@@ -217,10 +286,9 @@ static rt_err object_decode(const struct decoding *decoding, struct client_paylo
 // propertiesBase64, since `properties` is then written with repeated names, and is not read.
 static json_t *line_parse(struct rt_bytes line, json_error_t *error) {
     enum { FLAGS = JSON_ALLOW_NUL | JSON_DECODE_ANY };
-    const char *text = (const char *)line.data;
-    json_t *value = json_loadb(text, line.size, FLAGS | JSON_REJECT_DUPLICATES, error);
+    json_t *value = rt_json_load(line, FLAGS | JSON_REJECT_DUPLICATES, error);
     if (value || json_error_code(error) != json_error_duplicate_key) return value;
-    value = json_loadb(text, line.size, FLAGS, NULL);
+    value = rt_json_load(line, FLAGS, NULL);
     if (json_is_array(json_object_get(value, "propertiesBase64"))) return value;
     json_decref(value);
     return NULL;
@@ -231,10 +299,13 @@ rt_err message_json_decode(struct rt_bytes line, struct rt_arena *arena,
     json_error_t error;
     struct decoding decoding = {.arena = arena, .why = why};
     *payload = (struct client_payload){.is_null = false};
-    decoding.object = line_parse(or_empty(line), &error);
-    if (!decoding.object)
+    json_t *object = line_parse(line, &error);
+    if (!object)
         return rt_why_set(why, RT_EINVAL, "not JSON at column %d: %s", error.column, error.text);
-    rt_err err = object_decode(&decoding, payload);
-    json_decref(decoding.object);
+    members_find(&decoding, object);
+    rt_err err = json_is_object(object)
+                     ? object_decode(&decoding, payload)
+                     : rt_why_set(why, RT_EINVAL, "the line is not a JSON object");
+    json_decref(object);
     return err;
 }

@@ -20,14 +20,14 @@ void zk_json_print(json_t *json) {
 json_t *zk_json_base64(struct rt_bytes value) {
     struct rt_buf text = {0};
     rt_base64_encode(value, false, &text);
-    json_t *string = rt_json_string(rt_buf_bytes(&text));
+    json_t *string = rt_json_text(rt_buf_bytes(&text));
     rt_buf_fini(&text);
     return string;
 }
 
 void zk_json_pair(json_t *json, struct rt_bytes name, struct rt_bytes value) {
     if (rt_utf8_valid_size(value) == value.size) {
-        rt_json_set(json, name, value.data ? rt_json_string(value) : json_null());
+        rt_json_set(json, name, value.data ? rt_json_text(value) : json_null());
         return;
     }
     struct rt_buf key = {0};
@@ -44,7 +44,7 @@ void zk_json_data(json_t *json, const char *name, struct rt_bytes value) {
 void zk_json_names(json_t *json, const char *name, const struct proto_zk_strings *names) {
     json_t *list = rt_json_set(json, rt_bytes_of(name), json_array());
     for (size_t i = 0; i < names->count; i++)
-        json_array_append_new(list, rt_json_string(names->items[i]));
+        json_array_append_new(list, rt_json_text(names->items[i]));
 }
 
 void zk_json_stat(json_t *json, const struct proto_zk_stat *stat) {
@@ -99,8 +99,8 @@ void zk_json_acl(json_t *json, const struct proto_zk_acls *acl) {
         char perms[PERM_COUNT + 1];
         perms_format(entry->perms, perms);
         json_array_append_new(list,
-                              json_pack("{s:o,s:o,s:s}", "scheme", rt_json_string(entry->id.scheme),
-                                        "id", rt_json_string(entry->id.id), "perms", perms));
+                              json_pack("{s:o,s:o,s:s}", "scheme", rt_json_text(entry->id.scheme),
+                                        "id", rt_json_text(entry->id.id), "perms", perms));
     }
 }
 

@@ -1,11 +1,12 @@
 #include "proto/rocketmq/frame.h"
 
 #include "proto/decimal.h"
+#include "runtime/json/strings.h"
 #include "runtime/mem.h"
 #include "proto/rocketmq/json_reader.h"
-#include "runtime/utf8.h"
+#include "runtime/text/decimal.h"
 
-enum { LENGTH_BYTES = 4, KIND_SHIFT = 24, LANGUAGE_JAVA = 0, REPLACEMENT = 0xfffd };
+enum { LENGTH_BYTES = 4, KIND_SHIFT = 24, LANGUAGE_JAVA = 0 };
 
 bool proto_rocketmq_kind_decode(struct rt_bytes bytes, size_t frame_size, bool *is_binary,
                                 size_t *header_size) {
@@ -140,34 +141,10 @@ struct rt_bytes proto_rocketmq_field(const struct proto_rocketmq_header *header,
 
 // ENCODING
 
-// Of the beginning that needs no escape.
-static size_t plain_size(struct rt_bytes text) {
-    size_t size = 0;
-    while (size < text.size && text.data[size] >= ' ' && text.data[size] != '"' &&
-           text.data[size] != '\\')
-        size++;
-    return size;
-}
-
-void proto_rocketmq_text_encode(struct rt_bytes text, struct rt_buf *out) {
-    rt_buf_append(out, RT_BYTES_LITERAL("\""));
-    for (size_t valid = 0; text.size;) {
-        if (!valid) valid = rt_utf8_valid_size(text);
-        const size_t plain = plain_size(RT_BYTES(text.data, valid));
-        valid -= plain < valid ? plain + 1 : plain;
-        rt_buf_append(out, RT_BYTES(text.data, plain));
-        if (plain < text.size)
-            rt_buf_print(out, "\\u%04x",
-                         text.data[plain] > INT8_MAX ? REPLACEMENT : text.data[plain]);
-        text = rt_bytes_skip(text, plain + 1);
-    }
-    rt_buf_append(out, RT_BYTES_LITERAL("\""));
-}
-
 static void number_encode(struct rt_bytes prefix, int32_t number, struct rt_buf *out) {
-    char digits[PROTO_DECIMAL_SIZE];
+    char digits[RT_DECIMAL_SIZE];
     rt_buf_append(out, prefix);
-    rt_buf_append(out, proto_decimal_print(number, digits));
+    rt_buf_append(out, rt_decimal_print(number, digits));
 }
 
 static void json_encode(const struct proto_rocketmq_header *header, struct rt_buf *out) {
@@ -178,14 +155,14 @@ static void json_encode(const struct proto_rocketmq_header *header, struct rt_bu
                   out);
     if (header->remark.size) {
         rt_buf_append(out, RT_BYTES_LITERAL(",\"remark\":"));
-        proto_rocketmq_text_encode(header->remark, out);
+        rt_json_print_string(header->remark, out);
     }
     rt_buf_append(out, RT_BYTES_LITERAL(",\"extFields\":{"));
     for (size_t i = 0; i < header->field_count; i++) {
         if (i) rt_buf_append(out, RT_BYTES_LITERAL(","));
-        proto_rocketmq_text_encode(header->fields[i].name, out);
+        rt_json_print_string(header->fields[i].name, out);
         rt_buf_append(out, RT_BYTES_LITERAL(":"));
-        proto_rocketmq_text_encode(header->fields[i].value, out);
+        rt_json_print_string(header->fields[i].value, out);
     }
     rt_buf_append(out, RT_BYTES_LITERAL("}}"));
 }

@@ -43,8 +43,5 @@ void proto_rocketmq_header_encode(const struct proto_rocketmq_header *header, si
 
 // `data` NULL: there is no such field.
 struct rt_bytes proto_rocketmq_field(const struct proto_rocketmq_header *header, const char *name);
-// Appends a JSON string with its quotes, for bodies that a JSON library cannot write. Bytes that
-// are no UTF-8 become U+FFFD.
-void proto_rocketmq_text_encode(struct rt_bytes text, struct rt_buf *out);
 
 #endif

@@ -254,7 +254,7 @@ void rt_http_upgrade_end(struct rt_http_request *request) {
 // A reason may quote a request or be cut within a character, so it need not be UTF-8.
 void rt_http_reply_reason(struct rt_http_request *request, int status, const char *reason) {
     struct rt_buf body = {0};
-    json_t *object = json_pack("{s:o}", "reason", rt_json_string(rt_bytes_of(reason)));
+    json_t *object = json_pack("{s:o}", "reason", rt_json_text(rt_bytes_of(reason)));
     rt_json_print(object, &body);
     json_decref(object);
     rt_http_reply(request, status, "application/json", rt_buf_bytes(&body));

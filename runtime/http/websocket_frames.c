@@ -81,24 +81,33 @@ static void header_done(struct websocket_parser *parser, struct websocket_event 
 
 // PAYLOADS
 
-static void unmask(const struct websocket_parser *parser, uint8_t *bytes, size_t size) {
-    uint8_t mask[MASK_SIZE];
-    uint64_t at = payload_size(parser) - parser->left;
-    memcpy(mask, parser->header + header_size(parser) - MASK_SIZE, MASK_SIZE);
-    for (size_t i = 0; i < size; i++) bytes[i] ^= mask[(at + i) % MASK_SIZE];
+// Copies the next bytes of the payload to `to` without their mask, a word at a time.
+static void unmask(const struct websocket_parser *parser, struct rt_bytes from, uint8_t *to) {
+    const uint8_t *mask = parser->header + header_size(parser) - MASK_SIZE;
+    const uint64_t offset = payload_size(parser) - parser->left;
+    uint8_t repeated[sizeof(uint64_t)];
+    uint64_t mask_word, word;
+    size_t at = 0;
+    for (size_t i = 0; i < sizeof(repeated); i++) repeated[i] = mask[(offset + i) % MASK_SIZE];
+    memcpy(&mask_word, repeated, sizeof(mask_word));
+    for (; from.size - at >= sizeof(word); at += sizeof(word)) {
+        memcpy(&word, from.data + at, sizeof(word));
+        word ^= mask_word;
+        memcpy(to + at, &word, sizeof(word));
+    }
+    for (; at < from.size; at++) to[at] = from.data[at] ^ repeated[at % MASK_SIZE];
 }
 
 static void payload_add(struct websocket_parser *parser, struct rt_bytes bytes) {
-    uint8_t *to = parser->control + parser->control_size;
     if (!bytes.size) return;
     if (is_control(parser)) {
-        memcpy(to, bytes.data, bytes.size);
+        unmask(parser, bytes, parser->control + parser->control_size);
         parser->control_size += bytes.size;
     } else {
-        rt_buf_append(&parser->message, bytes);
-        to = parser->message.data + parser->message.size - bytes.size;
+        rt_buf_reserve(&parser->message, bytes.size);
+        unmask(parser, bytes, parser->message.data + parser->message.size);
+        parser->message.size += bytes.size;
     }
-    unmask(parser, to, bytes.size);
     parser->left -= bytes.size;
 }
 

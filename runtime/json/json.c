@@ -5,6 +5,9 @@
 #include "runtime/json/size.h"
 #include "runtime/json/sorted.h"
 #include "runtime/json/find.h"
+#include "runtime/json/load.h"
+#include "runtime/json/strings.h"
+#include "runtime/utf8.h"
 
 static bool is_blank(struct rt_bytes text) {
     for (size_t i = 0; i < text.size; i++) {
@@ -16,14 +19,13 @@ static bool is_blank(struct rt_bytes text) {
 
 size_t rt_json_count_values(struct rt_bytes text) {
     size_t values = 1;
-    bool is_quoted = false;
     for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        if (c == '"') is_quoted = !is_quoted;
-        if (is_quoted)
-            i += c == '\\';
-        else
-            values += c == ',' || c == '[' || c == '{';
+        const uint8_t c = text.data[i];
+        struct rt_json_literal literal;
+        values += c == ',' || c == '[' || c == '{';
+        if (c != '"') continue;
+        if (!rt_json_find_literal(rt_bytes_skip(text, i + 1), &literal)) break;
+        i += literal.body.size + 1;
     }
     return values;
 }
@@ -36,7 +38,7 @@ static rt_err text_parse(struct rt_bytes text, size_t flags, json_t **value, str
     json_error_t error;
     *value = NULL;
     if (is_blank(text)) return RT_OK;
-    json_t *parsed = json_loadb((const char *)text.data, text.size, flags, &error);
+    json_t *parsed = rt_json_load(text, flags, &error);
     if (!parsed) {
         return rt_why_set(why, RT_EINVAL, "malformed JSON at line %d, column %d: %s", error.line,
                           error.column, error.text);
@@ -61,9 +63,43 @@ static int append(const char *text, size_t size, void *out) {
     return 0;
 }
 
+static void object_print(const json_t *object, struct rt_buf *out) {
+    const char *key;
+    const json_t *item;
+    size_t count = 0, size;
+    rt_buf_append(out, RT_BYTES_LITERAL("{"));
+    json_object_keylen_foreach((json_t *)object, key, size, item) {
+        if (count++) rt_buf_append(out, RT_BYTES_LITERAL(","));
+        rt_json_print_string(RT_BYTES(key, size), out);
+        rt_buf_append(out, RT_BYTES_LITERAL(":"));
+        rt_json_print(item, out);
+    }
+    rt_buf_append(out, RT_BYTES_LITERAL("}"));
+}
+
+static void array_print(const json_t *array, struct rt_buf *out) {
+    rt_buf_append(out, RT_BYTES_LITERAL("["));
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (i) rt_buf_append(out, RT_BYTES_LITERAL(","));
+        rt_json_print(json_array_get(array, i), out);
+    }
+    rt_buf_append(out, RT_BYTES_LITERAL("]"));
+}
+
+// The text equals that of jansson's JSON_COMPACT, whose escaping is several times slower.
 void rt_json_print(const json_t *value, struct rt_buf *out) {
-    if (!value || json_dump_callback(value, append, out, JSON_COMPACT | JSON_ENCODE_ANY))
-        rt_buf_print(out, "null");
+    if (json_is_object(value))
+        object_print(value, out);
+    else if (json_is_array(value))
+        array_print(value, out);
+    else if (json_is_string(value))
+        rt_json_print_string(RT_BYTES(json_string_value(value), json_string_length(value)), out);
+    else if (json_is_integer(value))
+        rt_json_print_number(json_integer_value(value), out);
+    else if (json_is_boolean(value))
+        rt_buf_append(out, rt_bytes_of(json_is_true(value) ? "true" : "false"));
+    else if (!json_is_real(value) || json_dump_callback(value, append, out, JSON_ENCODE_ANY))
+        rt_buf_append(out, RT_BYTES_LITERAL("null"));
 }
 
 void rt_json_print_sorted(const json_t *value, struct rt_buf *out) {
@@ -102,14 +138,15 @@ bool rt_json_has_text(const json_t *list, const char *text) {
 }
 
 json_t *rt_json_text(struct rt_bytes text) {
-    json_t *string = json_stringn(text.size ? (const char *)text.data : "", text.size);
-    if (!string) {
-        struct rt_buf plain = {0};
-        for (size_t i = 0; i < text.size; i++)
-            rt_buf_append(&plain,
-                          text.data[i] < 0x80 ? RT_BYTES(&text.data[i], 1) : RT_BYTES_LITERAL("?"));
-        string = json_stringn((const char *)plain.data, plain.size);
-        rt_buf_fini(&plain);
+    if (rt_utf8_valid_size(text) == text.size)
+        return json_stringn_nocheck(text.size ? (const char *)text.data : "", text.size);
+    struct rt_buf mended = {0};
+    while (text.size) {
+        size_t valid = rt_utf8_valid_size(text);
+        rt_buf_append(&mended, valid ? RT_BYTES(text.data, valid) : RT_BYTES_LITERAL("\ufffd"));
+        text = rt_bytes_skip(text, valid ? valid : 1);
     }
+    json_t *string = json_stringn_nocheck((const char *)mended.data, mended.size);
+    rt_buf_fini(&mended);
     return string;
 }

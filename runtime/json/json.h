@@ -12,7 +12,7 @@ rt_err rt_json_parse(struct rt_bytes text, json_t **value, struct rt_why *why);
 // The same for a client's messages, whose strings may contain \u0000.
 rt_err rt_json_parse_content(struct rt_bytes text, json_t **value, struct rt_why *why);
 void rt_json_print(const json_t *value, struct rt_buf *out);  // NULL is printed as null
-// Returns a string. If the text is not UTF-8, its bytes beyond ASCII become question marks.
+// Returns a string. Each byte that is not valid UTF-8 becomes U+FFFD.
 json_t *rt_json_text(struct rt_bytes text);
 // Returns the member of an object if it is a string, otherwise "".
 const char *rt_json_text_of(const json_t *object, const char *key);

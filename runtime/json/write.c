@@ -1,30 +1,14 @@
 #include "runtime/json/write.h"
 
-#include "runtime/utf8.h"
-
-json_t *rt_json_string(struct rt_bytes text) {
-    json_t *string = json_stringn(text.size ? (const char *)text.data : "", text.size);
-    if (string) return string;
-    struct rt_buf mended = {0};
-    while (text.size) {
-        size_t valid = rt_utf8_valid_size(text);
-        rt_buf_append(&mended, valid ? RT_BYTES(text.data, valid) : RT_BYTES_LITERAL("\ufffd"));
-        text = rt_bytes_skip(text, valid ? valid : 1);
-    }
-    string = json_stringn((const char *)mended.data, mended.size);
-    rt_buf_fini(&mended);
-    return string;
-}
-
 json_t *rt_json_set(json_t *object, struct rt_bytes name, json_t *value) {
-    json_t *key = rt_json_string(name);
+    json_t *key = rt_json_text(name);
     json_object_setn_new_nocheck(object, json_string_value(key), json_string_length(key), value);
     json_decref(key);
     return value;
 }
 
 void rt_json_set_text(json_t *object, const char *name, struct rt_bytes value) {
-    json_object_set_new(object, name, rt_json_string(value));
+    json_object_set_new(object, name, rt_json_text(value));
 }
 
 void rt_json_set_number(json_t *object, const char *name, int64_t value) {
@@ -33,12 +17,6 @@ void rt_json_set_number(json_t *object, const char *name, int64_t value) {
 
 void rt_json_set_bool(json_t *object, const char *name, bool value) {
     json_object_set_new(object, name, json_boolean(value));
-}
-
-void rt_json_print_string(struct rt_bytes text, struct rt_buf *out) {
-    json_t *string = rt_json_string(text);
-    rt_json_print(string, out);
-    json_decref(string);
 }
 
 static void indented_print(const json_t *value, int indent, struct rt_buf *out) {

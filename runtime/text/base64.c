@@ -1,14 +1,49 @@
 #include "runtime/text/base64.h"
 
+#include "runtime/text/base64_wide.h"
+
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 enum { LINE_GROUPS = 16 };  // of four characters
 
+// One more than the value of a digit, so that all other bytes have 0.
+static const uint8_t places[256] = {
+    ['A'] = 1,  ['B'] = 2,  ['C'] = 3,  ['D'] = 4,  ['E'] = 5,  ['F'] = 6,  ['G'] = 7,  ['H'] = 8,
+    ['I'] = 9,  ['J'] = 10, ['K'] = 11, ['L'] = 12, ['M'] = 13, ['N'] = 14, ['O'] = 15, ['P'] = 16,
+    ['Q'] = 17, ['R'] = 18, ['S'] = 19, ['T'] = 20, ['U'] = 21, ['V'] = 22, ['W'] = 23, ['X'] = 24,
+    ['Y'] = 25, ['Z'] = 26, ['a'] = 27, ['b'] = 28, ['c'] = 29, ['d'] = 30, ['e'] = 31, ['f'] = 32,
+    ['g'] = 33, ['h'] = 34, ['i'] = 35, ['j'] = 36, ['k'] = 37, ['l'] = 38, ['m'] = 39, ['n'] = 40,
+    ['o'] = 41, ['p'] = 42, ['q'] = 43, ['r'] = 44, ['s'] = 45, ['t'] = 46, ['u'] = 47, ['v'] = 48,
+    ['w'] = 49, ['x'] = 50, ['y'] = 51, ['z'] = 52, ['0'] = 53, ['1'] = 54, ['2'] = 55, ['3'] = 56,
+    ['4'] = 57, ['5'] = 58, ['6'] = 59, ['7'] = 60, ['8'] = 61, ['9'] = 62, ['+'] = 63, ['/'] = 64,
+    ['-'] = 63, ['_'] = 64};
+
+// Returns -1 for a byte that is no digit.
 static int digit_of(uint8_t c) {
-    if (c >= 'A' && c <= 'Z') return c - 'A';
-    if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-    if (c >= '0' && c <= '9') return c - '0' + 52;
-    if (c == '+' || c == '-') return 62;
-    return c == '/' || c == '_' ? 63 : -1;
+    return places[c] - 1;
+}
+
+static void group_append(uint32_t word, struct rt_buf *out) {
+    uint8_t *to = out->data + out->size;
+    out->size += 3;
+    to[0] = (uint8_t)(word >> 16);
+    to[1] = (uint8_t)(word >> 8);
+    to[2] = (uint8_t)word;
+}
+
+// Decodes the leading groups that consist of four digits, and returns the size of their text.
+static size_t groups_decode(struct rt_bytes text, struct rt_buf *out) {
+    size_t at = 4 * rt_base64_decode_wide(text, out->data + out->size);
+    struct rt_buf local = *out;  // stays in registers, as no store can alias it
+    local.size += at / 4 * 3;
+    for (; text.size - at >= 4; at += 4) {
+        const uint8_t *from = text.data + at;
+        const int a = digit_of(from[0]), b = digit_of(from[1]);
+        const int c = digit_of(from[2]), d = digit_of(from[3]);
+        if ((a | b | c | d) < 0) break;
+        group_append((uint32_t)(a << 18 | b << 12 | c << 6 | d), &local);
+    }
+    out->size = local.size;
+    return at;
 }
 
 rt_err rt_base64_decode(struct rt_bytes text, struct rt_buf *out) {
@@ -17,6 +52,9 @@ rt_err rt_base64_decode(struct rt_bytes text, struct rt_buf *out) {
     unsigned held = 0, padding = 0;  // held: digits in `word`
     rt_buf_reserve(out, text.size / 4 * 3);
     for (size_t i = 0; i < text.size; i++) {
+        if (!held && !padding && text.size - i >= 4)
+            i += groups_decode(rt_bytes_skip(text, i), out);
+        if (i == text.size) break;
         uint8_t c = text.data[i];
         if (c == ' ' || c == '\n' || c == '\r' || c == '\t') continue;
         int digit = digit_of(c);
@@ -25,8 +63,7 @@ rt_err rt_base64_decode(struct rt_bytes text, struct rt_buf *out) {
         if (digit < 0 || padding) goto refuse;
         word = word << 6 | (uint32_t)digit;
         if (++held < 4) continue;
-        for (int shift = 16; shift >= 0; shift -= 8)
-            out->data[out->size++] = (uint8_t)(word >> shift);
+        group_append(word, out);
         word = held = 0;
     }
     if (held == 1) goto refuse;
@@ -46,7 +83,9 @@ void rt_base64_encode(struct rt_bytes bytes, bool has_lines, struct rt_buf *out)
     if (!groups) return;
     rt_buf_reserve(out, 4 * groups + (has_lines ? groups / LINE_GROUPS + 1 : 0));
     char *at = (char *)out->data + out->size;
-    for (size_t i = 0; i < bytes.size; i += 3) {
+    const size_t done = has_lines ? 0 : rt_base64_encode_wide(bytes, (uint8_t *)at);
+    at += 4 * done;
+    for (size_t i = 3 * done; i < bytes.size; i += 3) {
         size_t left = bytes.size - i;
         uint32_t word = (uint32_t)bytes.data[i] << 16;
         if (left > 1) word |= (uint32_t)bytes.data[i + 1] << 8;

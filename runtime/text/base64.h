@@ -1,4 +1,4 @@
-// Base64 of keys and credentials. Pure.
+// Base64 of keys, credentials and payloads. Pure.
 #ifndef GEMINGA_RUNTIME_TEXT_BASE64_H
 #define GEMINGA_RUNTIME_TEXT_BASE64_H
 

@@ -54,8 +54,13 @@ static unsigned line_at(struct rt_bytes text, size_t size) {
 static void normalize(struct rt_buf *text) {
     const struct rt_bytes given = rt_buf_bytes(text);
     size_t at = rt_bytes_starts_with(given, UTF8_MARK) ? UTF8_MARK.size : 0;
-    for (text->size = 0; at < given.size; at++) {
-        if (!is_crlf(given, at)) text->data[text->size++] = given.data[at];
+    for (text->size = 0; at < given.size;) {
+        if (is_crlf(given, at)) at++;
+        const uint8_t *next = memchr(given.data + at + 1, '\r', given.size - at - 1);
+        const size_t size = next ? (size_t)(next - given.data) - at : given.size - at;
+        if (text->size < at) memmove(text->data + text->size, given.data + at, size);
+        text->size += size;
+        at += size;
     }
     rt_buf_reserve(text, 1);
     text->data[text->size] = '\0';

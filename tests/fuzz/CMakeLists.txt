@@ -103,6 +103,7 @@ gem_fuzz_target(websocket_frames SOURCES fuzz_websocket_frames.c
     DEPENDS gem_broker_websocket gem_runtime)
 gem_fuzz_target(kafka_transactions SOURCES kafka/fuzz_kafka_transactions.c
     DEPENDS gem_broker_kafka gem_broker_txn_calls gem_broker_rpc gem_runtime)
+gem_fuzz_target(json_load SOURCES json/fuzz_json_load.c DEPENDS gem::jansson gem_runtime RUNS 20000)
 gem_fuzz_target(message_json
     SOURCES fuzz_message_json.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
         ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c

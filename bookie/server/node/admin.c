@@ -79,7 +79,7 @@ static void get_config(struct rt_http_request *request) {
         rt_buf_clear(&value);
         rt_config_get_shown(option, values, &value);
         rt_json_set(json, rt_bytes_of(option->name),
-                    value.data ? rt_json_string(rt_buf_bytes(&value)) : json_null());
+                    value.data ? rt_json_text(rt_buf_bytes(&value)) : json_null());
     }
     bookie_admin_reply(request, json);
     rt_buf_fini(&value);

@@ -60,8 +60,7 @@ static void bookie_info_read(struct meta_client_op *op, rt_err err,
     json_t *json = bookies->json;  // a reply frees `bookies`
     if (bookie_admin_is_refused(bookies->request, op, err)) return json_decref(json);
     struct rt_bytes id = bookies->ids[bookies->at++];
-    if (!err)
-        rt_json_set(json, id, rt_json_string(host_of(bookies->request, id, reply->body.data)));
+    if (!err) rt_json_set(json, id, rt_json_text(host_of(bookies->request, id, reply->body.data)));
     bookie_infos_read(bookies);
 }
 
@@ -155,7 +154,7 @@ static void cluster_reply(struct cluster_info *info) {
     int32_t absent = all > writable + read_only ? all - writable - read_only : 0;
     json_t *json = json_object();
     rt_json_set_bool(json, "auditorElected", auditor.size > 0);
-    json_object_set_new(json, "auditorId", auditor.data ? rt_json_string(auditor) : json_null());
+    json_object_set_new(json, "auditorId", auditor.data ? rt_json_text(auditor) : json_null());
     rt_json_set_bool(json, "clusterUnderReplicated", facts[FACT_WORK].children > 0);
     rt_json_set_bool(json, "ledgerReplicationEnabled", !facts[FACT_OFF].exists);
     rt_json_set_number(json, "totalBookiesCount", all);

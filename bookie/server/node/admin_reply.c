@@ -14,7 +14,7 @@ void bookie_admin_reply(struct rt_http_request *request, json_t *json) {
 }
 
 void bookie_admin_say(struct rt_http_request *request, const char *text) {
-    bookie_admin_reply(request, rt_json_string(rt_bytes_of(text)));
+    bookie_admin_reply(request, rt_json_text(rt_bytes_of(text)));
 }
 
 void *bookie_admin_visit_new(struct rt_http_request *request, size_t size,

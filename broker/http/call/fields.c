@@ -19,7 +19,7 @@ void field_bool(json_t *object, const char *key, bool value) {
 }
 
 // Other brokers and the commands read answers with rt_json_parse, which refuses a NUL. So that
-// becomes a question mark, too.
+// becomes a question mark.
 void field_text(json_t *object, const char *key, struct rt_bytes value) {
     struct rt_buf plain = {0};
     if (value.size && memchr(value.data, 0, value.size)) rt_buf_append(&plain, value);

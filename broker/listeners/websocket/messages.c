@@ -7,9 +7,9 @@
 #include "broker/service/handles/json_members.h"
 #include "proto/pulsar/pulsar_types.h"
 #include "runtime/json/size.h"
+#include "runtime/json/strings.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
-#include "runtime/utf8.h"
 
 // MESSAGE IDS
 
@@ -47,30 +47,9 @@ rt_err websocket_id_parse(const char *text, struct broker_message_id *id) {
 
 // WRITING
 
-static void text_print(struct rt_buf *out, struct rt_bytes text) {
-    rt_buf_append(out, RT_BYTES_LITERAL("\""));
-    while (text.size) {
-        size_t size = rt_utf8_decode(text, NULL);
-        uint8_t c = text.data[0];
-        if (!size) {
-            rt_buf_append(out, RT_BYTES_LITERAL("\xef\xbf\xbd"));  // as Java decodes invalid UTF-8
-        } else if (c == '"' || c == '\\') {
-            const uint8_t escaped[] = {'\\', c};
-            rt_buf_append(out, RT_BYTES(escaped, sizeof(escaped)));
-        } else if (c < ' ') {
-            const char escaped[] = {'\\', 'u', '0', '0', "01"[c >> 4], "0123456789abcdef"[c & 15]};
-            rt_buf_append(out, RT_BYTES(escaped, sizeof(escaped)));
-        } else {
-            rt_buf_append(out, RT_BYTES(text.data, size));
-        }
-        text = rt_bytes_skip(text, size ? size : 1);
-    }
-    rt_buf_append(out, RT_BYTES_LITERAL("\""));
-}
-
 static void field_print(struct rt_buf *out, const char *name, struct rt_bytes text) {
     rt_buf_print(out, ",\"%s\":", name);
-    text_print(out, text);
+    rt_json_print_string(text, out);
 }
 
 static void time_field_print(struct rt_buf *out, const char *name, uint64_t ms) {
@@ -81,15 +60,15 @@ static void time_field_print(struct rt_buf *out, const char *name, uint64_t ms) 
 void websocket_receipt_print(const struct broker_message_id *id, int error, const char *why,
                              const char *context, struct rt_buf *out) {
     if (id) {
-        rt_buf_print(out, "{\"result\":\"ok\",\"messageId\":\"");
+        rt_buf_append(out, RT_BYTES_LITERAL("{\"result\":\"ok\",\"messageId\":\""));
         websocket_id_print(id, out);
-        rt_buf_print(out, "\"");
+        rt_buf_append(out, RT_BYTES_LITERAL("\""));
     } else {
         rt_buf_print(out, "{\"result\":\"send-error:%d\"", error);
         field_print(out, "errorMsg", rt_bytes_of(why));
     }
     if (context) field_print(out, "context", rt_bytes_of(context));
-    rt_buf_print(out, "}");
+    rt_buf_append(out, RT_BYTES_LITERAL("}"));
 }
 
 void websocket_message_print(const struct broker_message *message, struct rt_buf *out) {
@@ -99,27 +78,28 @@ void websocket_message_print(const struct broker_message *message, struct rt_buf
 }
 
 void websocket_message_print_head(const struct broker_message *message, struct rt_buf *out) {
-    rt_buf_print(out, "{\"messageId\":\"");
+    rt_buf_append(out, RT_BYTES_LITERAL("{\"messageId\":\""));
     websocket_id_print(&message->id, out);
-    rt_buf_print(out, "\",\"payload\":\"");
+    rt_buf_append(out, RT_BYTES_LITERAL("\",\"payload\":\""));
 }
 
 void websocket_message_print_tail(const struct broker_message *message, struct rt_buf *out) {
-    rt_buf_print(out, "\",\"properties\":{");
+    rt_buf_append(out, RT_BYTES_LITERAL("\",\"properties\":{"));
     for (size_t i = 0; i < message->properties_count; i++) {
-        if (i) rt_buf_print(out, ",");
-        text_print(out, message->properties[i].key);
-        rt_buf_print(out, ":");
-        text_print(out, message->properties[i].value);
+        if (i) rt_buf_append(out, RT_BYTES_LITERAL(","));
+        rt_json_print_string(message->properties[i].key, out);
+        rt_buf_append(out, RT_BYTES_LITERAL(":"));
+        rt_json_print_string(message->properties[i].value, out);
     }
-    rt_buf_print(out, "}");
+    rt_buf_append(out, RT_BYTES_LITERAL("}"));
     time_field_print(out, "publishTime", message->publish_time_ms);
     rt_buf_print(out, ",\"redeliveryCount\":%" PRIu32, message->redelivery_count);
     if (message->event_time_ms) time_field_print(out, "eventTime", message->event_time_ms);
     if (message->has_key) field_print(out, "key", message->key);
-    if (message->has_key && message->key_is_base64) rt_buf_print(out, ",\"keyIsBase64\":true");
-    if (message->is_null) rt_buf_print(out, ",\"nullValue\":true");
-    rt_buf_print(out, "}");
+    if (message->has_key && message->key_is_base64)
+        rt_buf_append(out, RT_BYTES_LITERAL(",\"keyIsBase64\":true"));
+    if (message->is_null) rt_buf_append(out, RT_BYTES_LITERAL(",\"nullValue\":true"));
+    rt_buf_append(out, RT_BYTES_LITERAL("}"));
 }
 
 // READING
@@ -156,7 +136,7 @@ static int members_take(const json_t *object, struct rt_arena *arena,
     if (err) return WEBSOCKET_BAD_PAYLOAD;
     if (!json_is_string(data) && !payload->is_null)
         return refuse(why, WEBSOCKET_BAD_PAYLOAD, "The payload is missing");
-    err = rt_base64_decode(broker_member_text(data, arena), &bytes);
+    err = rt_base64_decode(RT_BYTES(json_string_value(data), json_string_length(data)), &bytes);
     payload->payload = rt_slice_static(rt_arena_copy(arena, rt_buf_bytes(&bytes)));
     rt_buf_fini(&bytes);
     if (err) return refuse(why, WEBSOCKET_BAD_PAYLOAD, "Invalid Base64 message-payload");

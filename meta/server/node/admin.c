@@ -36,7 +36,7 @@ static void members_reply(struct rt_http_request *request, json_t *json) {
             member->id == own || meta_replica_peer_facts(node->replica, member->id, &facts);
         json_t *item = json_pack(
             "{s:I,s:s,s:o,s:b}", "id", (json_int_t)member->id, "role", role_text(member->roles),
-            "address", rt_json_string(rt_bytes_of(member->address)), "isConnected", is_connected);
+            "address", rt_json_text(rt_bytes_of(member->address)), "isConnected", is_connected);
         if (meta_replica_peer_status(node->replica, member->id, &peer))
             rt_json_set_number(item, "match", (int64_t)peer.match);
         json_array_append_new(list, item);

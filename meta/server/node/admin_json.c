@@ -58,7 +58,7 @@ void meta_json_close(struct meta_json *json) {
 }
 
 void meta_json_text(struct meta_json *json, const char *key, struct rt_bytes value) {
-    add(json, key_of(key), rt_json_string(value));
+    add(json, key_of(key), rt_json_text(value));
 }
 
 void meta_json_number(struct meta_json *json, const char *key, int64_t value) {
@@ -80,6 +80,5 @@ void meta_json_value(struct meta_json *json, struct rt_bytes key, struct rt_byte
     for (size_t i = 0; is_plain && i < value.size; i++)
         is_plain = memchr("-.0123456789", value.data[i], 12) != NULL;
     add(json, key,
-        is_plain && !rt_json_parse(value, &number, NULL) && number ? number
-                                                                   : rt_json_string(value));
+        is_plain && !rt_json_parse(value, &number, NULL) && number ? number : rt_json_text(value));
 }

@@ -50,6 +50,17 @@ class Export(unittest.TestCase):
         self.assertIn("nothing was sent", load("narrow", "--partitioning", "keep", status=1))
         self.assertEqual(self.places("narrow"), {})
 
+    def test_an_import_batches_the_messages_of_one_key_and_keeps_their_order(self):
+        # The lines cross the blocks in which a file is read, and the last one has no line feed.
+        given = [(f"k{number // 40 % 3}", f"{number} " + "é\"" * number) for number in range(400)]
+        lines = "\r\n".join(json.dumps({"key": key, "content": content}) for key, content in given)
+        self.geminga("produce", "batched", "--json", "-f", "-", "--initial-subscription", "s", stdin=lines)
+        stored = [json.loads(line) for line in self.export("batched").stdout.splitlines()]
+        self.assertEqual([(line["key"], line["content"]) for line in stored], given)
+        entries = [tuple(line["messageId"].split(":")[:2]) for line in stored]
+        self.assertLess(len(set(entries)), 100)
+        self.assertEqual(len(set(zip(entries, (key for key, _ in given)))), len(set(entries)))
+
     def test_the_backlog_of_a_queue_lacks_its_acknowledged_messages(self):
         def backlog():
             lines = self.export("amqp.jobs", "--backlog-of", "amqp").stdout.splitlines()

@@ -17,7 +17,7 @@ Test(bookie_node_admin, json_is_formatted_as_in_bookkeeper) {
     json_t *json = json_pack("{s:n,s:{},s:[],s:[f,{s:i}]}", "none", "o", "e", "l", 0.1, "i", 1);
     rt_json_set_bool(json, "readOnly", false);
     rt_json_set_number(json, "free", -7);
-    rt_json_set(json, RT_BYTES_LITERAL("a\"\xff"), rt_json_string(RT_BYTES_LITERAL("\xc3\t\\")));
+    rt_json_set(json, RT_BYTES_LITERAL("a\"\xff"), rt_json_text(RT_BYTES_LITERAL("\xc3\t\\")));
     rt_json_print_indented(json, &text);
     rt_buf_append(&text, RT_BYTES("", 1));
     cr_assert_str_eq((const char *)text.data,

@@ -60,7 +60,7 @@ Test(broker_websocket_messages, text_is_escaped_in_messages) {
     rt_buf_append(&text, RT_BYTES("", 1));
     cr_assert_str_eq((const char *)text.data,
                      "{\"messageId\":\"CAEQAg==\",\"payload\":\"aGk=\",\"properties\":{\"a\\\"b\":"
-                     "\"\\u000a\xef\xbf\xbd\\\\\"},\"publishTime\":\"1970-01-01T00:00:00.000Z\","
+                     "\"\\n\xef\xbf\xbd\\\\\"},\"publishTime\":\"1970-01-01T00:00:00.000Z\","
                      "\"redeliveryCount\":0}");
     rt_buf_fini(&text);
 }

@@ -4,7 +4,6 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "meta/server/tree/digest_id.h"
 
 static struct proto_zk_id id_of(const char *scheme, const char *id) {
     return (struct proto_zk_id){rt_bytes_of(scheme), rt_bytes_of(id)};
@@ -37,17 +36,6 @@ Test(meta_tree_acl, digest_ids_equal_those_of_zookeeper) {
     cr_assert(bytes_are(meta_digest_id("SHA-256", RT_BYTES_LITERAL("super:test"), &arena),
                         "super:wjySwxg860UATFtciuZ1lpzrCHrPeov6SPu/ZD56uig="));
     rt_arena_fini(&arena);
-}
-
-Test(meta_tree_acl, base64_output_is_padded_to_four_characters) {
-    static const char *const cases[][2] = {
-        {"", ""}, {"f", "Zg=="}, {"fo", "Zm8="}, {"foo", "Zm9v"}, {"foob", "Zm9vYg=="}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        uint8_t memory[16];
-        struct rt_writer w = rt_writer_over(memory, sizeof(memory));
-        meta_base64(rt_bytes_of(cases[i][0]), &w);
-        cr_expect(bytes_are(RT_BYTES(memory, w.written), cases[i][1]), "%s", cases[i][0]);
-    }
 }
 
 // ADDRESSES

@@ -3,6 +3,7 @@
 
 #include "proto/rocketmq/frame.h"
 #include "proto/rocketmq/message.h"
+#include "runtime/json/strings.h"
 
 static const struct proto_rocketmq_field topic = {{(const uint8_t *)"topic", 5},
                                                   {(const uint8_t *)"a\1\"", 3}};
@@ -38,9 +39,9 @@ static void expect_header(bool is_binary, struct rt_bytes golden) {
 }
 
 Test(rocketmq, headers_have_their_golden_bytes_and_no_truncation_is_one) {
-    expect_header(
-        false, RT_BYTES_LITERAL("{\"code\":17,\"flag\":1,\"opaque\":-2,\"language\":\"JAVA\","
-                                "\"version\":515,\"extFields\":{\"topic\":\"a\\u0001\\u0022\"}}"));
+    expect_header(false,
+                  RT_BYTES_LITERAL("{\"code\":17,\"flag\":1,\"opaque\":-2,\"language\":\"JAVA\","
+                                   "\"version\":515,\"extFields\":{\"topic\":\"a\\u0001\\\"\"}}"));
     expect_header(true, RT_BYTES_LITERAL("\0\21\0\2\3\377\377\377\376\0\0\0\1\0\0\0\0\0\0\0\16"
                                          "\0\5topic\0\0\0\3a\1\""));
 }
@@ -60,9 +61,9 @@ Test(rocketmq, numbers_and_booleans_of_fields_become_texts) {
 
 Test(rocketmq, a_text_that_is_cut_within_a_character_is_valid_json) {
     struct rt_buf out = {0};
-    proto_rocketmq_text_encode(RT_BYTES_LITERAL("\303\244\377x\342\202"), &out);
+    rt_json_print_string(RT_BYTES_LITERAL("\303\244\377x\342\202"), &out);
     cr_assert(
-        rt_bytes_equal(rt_buf_bytes(&out), RT_BYTES_LITERAL("\"\303\244\\ufffdx\\ufffd\\ufffd\"")));
+        rt_bytes_equal(rt_buf_bytes(&out), RT_BYTES_LITERAL("\"\303\244\ufffdx\ufffd\ufffd\"")));
     rt_buf_fini(&out);
 }
 

@@ -15,5 +15,8 @@ gem_unit_test(runtime
     DEPENDS gem_example gem_sim gem_runtime
     TIMEOUT 400)
 
+gem_unit_test(runtime_json SOURCES text/test_json.c text/test_base64.c
+    DEPENDS gem::jansson gem_runtime)
+
 # Apart, because the suite above seldom fits into CI's budget for ThreadSanitizer.
 gem_unit_test(runtime_kv_threads SOURCES test_kv_threads.c DEPENDS gem_runtime)

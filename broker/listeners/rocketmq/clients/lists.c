@@ -4,6 +4,7 @@
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "runtime/json/json.h"
+#include "runtime/json/strings.h"
 
 // MEMBERS. The requests for a group share a fan-out query, but only one that begins after they have
 // come: so a client sees all heartbeats that were answered before it asked.
@@ -56,7 +57,7 @@ static void ids_print(struct rt_bytes answers, struct rt_buf *out) {
     const struct rt_bytes *ids = (void *)list.data;
     for (size_t i = 0; i < count; i++) {
         rt_buf_append(out, rt_bytes_of(i ? "," : "{\"consumerIdList\":["));
-        proto_rocketmq_text_encode(ids[i], out);
+        rt_json_print_string(ids[i], out);
     }
     if (count) rt_buf_append(out, RT_BYTES_LITERAL("]}"));
     rt_buf_fini(&list);

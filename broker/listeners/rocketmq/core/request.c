@@ -9,6 +9,7 @@
 #include "broker/listeners/rocketmq/core/names.h"
 #include "proto/decimal.h"
 #include "runtime/json/json.h"
+#include "runtime/text/decimal.h"
 
 enum { REMARK_SIZE = 1024, JSON_BYTES_MAX = 4 << 20, VERSION_5 = 413 };
 
@@ -89,8 +90,8 @@ void rocketmq_answer_field(struct rocketmq_request *request, const char *name,
 }
 
 void rocketmq_answer_number(struct rocketmq_request *request, const char *name, int64_t value) {
-    char digits[PROTO_DECIMAL_SIZE];
-    rocketmq_answer_field(request, name, proto_decimal_print(value, digits));
+    char digits[RT_DECIMAL_SIZE];
+    rocketmq_answer_field(request, name, rt_decimal_print(value, digits));
 }
 
 void rocketmq_end_silently(struct rocketmq_request *request) {

@@ -7,8 +7,8 @@
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/groups/popped.h"
 #include "broker/service/groups/group.h"
-#include "proto/decimal.h"
 #include "runtime/json/json.h"
+#include "runtime/text/decimal.h"
 
 enum { JSON_BYTES_MAX = 4096 };
 
@@ -217,7 +217,7 @@ static const char *settings_check(const json_t *body, size_t size) {
 }
 
 void rocketmq_group_update_handle(struct rocketmq_request *request) {
-    char digits[PROTO_DECIMAL_SIZE];
+    char digits[RT_DECIMAL_SIZE];
     struct rt_buf bytes = {0};
     json_t *body;
     if (!rocketmq_need_json(request, &body)) return;
@@ -233,7 +233,7 @@ void rocketmq_group_update_handle(struct rocketmq_request *request) {
     config_append(&bytes, ROCKETMQ_CONFIG_NO_BROADCAST,
                   switch_of(json_is_false(json_object_get(body, "consumeBroadcastEnable"))));
     config_append(&bytes, ROCKETMQ_CONFIG_RETRIES,
-                  retries ? proto_decimal_print(json_integer_value(retries), digits)
+                  retries ? rt_decimal_print(json_integer_value(retries), digits)
                           : RT_BYTES(NULL, 0));
     change_start(request, "updateSubGroup", rt_bytes_of(rt_json_text_of(body, "groupName")),
                  ROCKETMQ_CONFIGURE, &bytes);

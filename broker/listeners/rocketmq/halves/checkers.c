@@ -7,6 +7,7 @@
 #include "broker/names/staging_topics.h"
 #include "broker/service/handles/subscriber.h"
 #include "proto/decimal.h"
+#include "runtime/text/decimal.h"
 
 enum { CREDITS = 100 };
 
@@ -49,13 +50,13 @@ static struct rt_bytes property_of(const struct broker_message *message, const c
 }
 
 static void request_send(struct checker *self, const struct proto_rocketmq_message *message) {
-    char locator[PROTO_DECIMAL_SIZE], number[PROTO_DECIMAL_SIZE], id[PROTO_ROCKETMQ_ID_DIGITS];
+    char locator[RT_DECIMAL_SIZE], number[RT_DECIMAL_SIZE], id[PROTO_ROCKETMQ_ID_DIGITS];
     struct rt_bytes unique = proto_rocketmq_property(message->properties, "UNIQ_KEY");
     proto_rocketmq_id_encode(self->conn->host, message->locator, id);
     if (!unique.size) unique = RT_BYTES(id, sizeof(id));
     const struct proto_rocketmq_field fields[] = {
-        {RT_BYTES_LITERAL("commitLogOffset"), proto_decimal_print(message->locator, locator)},
-        {RT_BYTES_LITERAL("tranStateTableOffset"), proto_decimal_print(message->offset, number)},
+        {RT_BYTES_LITERAL("commitLogOffset"), rt_decimal_print(message->locator, locator)},
+        {RT_BYTES_LITERAL("tranStateTableOffset"), rt_decimal_print(message->offset, number)},
         {RT_BYTES_LITERAL("msgId"), unique},
         {RT_BYTES_LITERAL("transactionId"), unique},
         {RT_BYTES_LITERAL("offsetMsgId"), RT_BYTES(id, sizeof(id))},

@@ -9,6 +9,7 @@
 #include "broker/names/staging_topics.h"
 #include "broker/service/manage/manage.h"
 #include "proto/decimal.h"
+#include "runtime/text/decimal.h"
 
 enum { UNDECIDED = 0, COMMIT = 8, ROLLBACK = 12 };
 
@@ -110,7 +111,7 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
     if (!named.size) rocketmq_message_add(message, "PGROUP", group);
     rocketmq_message_add(message, HALF_ID, id_print(self->id, arena));
     rocketmq_message_add(message, HALF_PARTITION,
-                         proto_decimal_print(queue, rt_arena_alloc(arena, PROTO_DECIMAL_SIZE)));
+                         rt_decimal_print(queue, rt_arena_alloc(arena, RT_DECIMAL_SIZE)));
     if (proto_decimal_read(proto_rocketmq_property(properties, "CHECK_IMMUNITY_TIME_IN_SECONDS"),
                            &immune_s) &&
         immune_s >= 0)

@@ -5,7 +5,7 @@
 #include "broker/listeners/rocketmq/groups/settings.h"
 #include "broker/listeners/rocketmq/read/reading.h"
 #include "broker/listeners/rocketmq/write/delays.h"
-#include "proto/decimal.h"
+#include "runtime/text/decimal.h"
 
 // COPIES
 
@@ -32,10 +32,10 @@ struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_m
     struct proto_rocketmq_message copy = *message;
     struct rt_bytes rest = message->properties, name, value;
     struct rt_buf text = {0};
-    char id[PROTO_ROCKETMQ_ID_DIGITS], digits[PROTO_DECIMAL_SIZE];
+    char id[PROTO_ROCKETMQ_ID_DIGITS], digits[RT_DECIMAL_SIZE];
     proto_rocketmq_id_encode(message->store_host, message->locator, id);
     (void)proto_rocketmq_property_append(&text, RT_BYTES_LITERAL("DELAY"),
-                                         proto_decimal_print(level, digits));
+                                         rt_decimal_print(level, digits));
     // A producer must not choose the topic whose right the group's retries need.
     const bool is_first = !rocketmq_group_of_topic(message->topic).size;
     property_keep(&text, is_first ? RT_BYTES(NULL, 0) : rest, "RETRY_TOPIC", message->topic);

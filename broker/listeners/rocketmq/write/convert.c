@@ -5,6 +5,7 @@
 #include "proto/decimal.h"
 #include "runtime/compression/framing.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/decimal.h"
 #include "runtime/utf8.h"
 
 #define NAME(text) \
@@ -91,19 +92,19 @@ void rocketmq_message_add(struct broker_message *stored, const char *name, struc
 static void number_add(struct broker_message *stored, const char *name, int32_t number,
                        struct rt_arena *arena) {
     if (number)
-        rocketmq_message_add(
-            stored, name, proto_decimal_print(number, rt_arena_alloc(arena, PROTO_DECIMAL_SIZE)));
+        rocketmq_message_add(stored, name,
+                             rt_decimal_print(number, rt_arena_alloc(arena, RT_DECIMAL_SIZE)));
 }
 
 static struct rt_bytes host_print(struct proto_rocketmq_host host, struct rt_arena *arena) {
-    char digits[PROTO_DECIMAL_SIZE];
+    char digits[RT_DECIMAL_SIZE];
     uint8_t *text = rt_arena_alloc(arena, HOST_SIZE);
     struct rt_writer writer = rt_writer_over(text, HOST_SIZE);
     for (unsigned i = sizeof(host.address); i-- > 0;) {
-        rt_write_bytes(&writer, proto_decimal_print((uint8_t)(host.address >> 8 * i), digits));
+        rt_write_bytes(&writer, rt_decimal_print((uint8_t)(host.address >> 8 * i), digits));
         rt_write_u8(&writer, i ? '.' : ':');
     }
-    rt_write_bytes(&writer, proto_decimal_print((uint16_t)host.port, digits));
+    rt_write_bytes(&writer, rt_decimal_print((uint16_t)host.port, digits));
     return RT_BYTES(text, writer.written);
 }
 

@@ -5,6 +5,7 @@
 
 #include "proto/decimal.h"
 #include "runtime/digest/crc32.h"
+#include "runtime/json/strings.h"
 
 enum { FIELDS_SIZE = 1024, TIMEOUT_MS = 4000, HOST_BYTES = 8 };
 
@@ -65,7 +66,7 @@ static void packet_trace(const struct link *link, const char *verb, const struct
         rt_buf_print(&text, " ");
         rt_buf_append(&text, header->fields[i].name);
         rt_buf_print(&text, "=");
-        proto_rocketmq_text_encode(header->fields[i].value, &text);
+        rt_json_print_string(header->fields[i].value, &text);
     }
     rt_buf_print(&text, " body=%zu", packet->body.size);
     trace("%s %s #%d code %d %s", link->name, verb, header->opaque, header->code,
