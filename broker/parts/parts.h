@@ -24,6 +24,7 @@
     X(pending_acks)     \
     X(sent_back)        \
     X(holds)            \
+    X(dependents)       \
     X(filters)          \
     X(expiry)           \
     X(delayed)          \

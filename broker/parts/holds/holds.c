@@ -1,11 +1,6 @@
 #include "broker/parts/holds/holds.h"
 
-#include "broker/names/internal_clients.h"
 #include "broker/topic/topic.h"
-#include "proto/mqtt/names.h"
-#include "proto/pulsar/metadata_fields.h"
-
-// REPORTS
 
 struct holds {
     struct broker_part part;
@@ -52,56 +47,8 @@ struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uin
     return hold;
 }
 
-// PATTERNS. A dependent skips single messages of the broker's own producers whose keys do not match
-// its pattern. Its consumers judge all other entries themselves.
-
-// Returns NULL if the subscription is no dependent.
-static const char *pattern_of(const char *subscription) {
-    if (!broker_label_is_own(rt_bytes_of(subscription))) return NULL;
-    const char *number = strchr(subscription, BROKER_DEPENDENT_SIGN);
-    const char *label = number ? strchr(number, '/') : NULL;
-    const char *pattern = label ? strchr(label + 1, '/') : NULL;
-    return pattern ? pattern + 1 : NULL;
-}
-
-// The dispatch of this subscription does not ask the feature again.
-static void subscription_ignore(struct broker_subscription *subscription) {
-    const struct broker_part_kind *const *kinds = subscription->topic->topics->parts;
-    unsigned row = 0;
-    while (kinds[row] != &broker_part_holds) row++;
-    subscription->seeing_parts &= ~(UINT64_C(1) << row);
-}
-
-// The broker has no keys, and its consumers would leave the entry in the backlog for ever.
-static bool is_encrypted(const struct broker_entry_facts *facts) {
-    struct rt_reader r = rt_reader_over(facts->parts.metadata);
-    for (struct proto_pb_item item; proto_pb_next(&r, &item);) {
-        if (item.number == PROTO_METADATA_ENCRYPTION_KEYS) return true;
-    }
-    return false;
-}
-
-static enum broker_dispatch_decision holds_see(struct broker_subscription *subscription,
-                                               const struct managed_entry *entry,
-                                               const struct broker_entry_facts *facts) {
-    (void)entry;
-    if (!subscription->seeing_parts) return BROKER_DISPATCH_SEND;  // a fetch
-    const char *pattern = pattern_of(subscription->name);
-    if (!pattern) {
-        subscription_ignore(subscription);
-        return BROKER_DISPATCH_SEND;
-    }
-    if (!broker_label_is_own(facts->producer))
-        return is_encrypted(facts) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
-    if (facts->is_batch || facts->is_base64 || !facts->partition_key.size)
-        return BROKER_DISPATCH_SEND;
-    bool matches = proto_mqtt_filter_matches(rt_bytes_of(pattern), facts->partition_key);
-    return matches ? BROKER_DISPATCH_SEND : BROKER_DISPATCH_SKIP;
-}
-
 const struct broker_part_kind broker_part_holds = {
     .name = "holds",
-    .filter_entry = holds_see,
     .before_subscription_free = holds_free,
     .destroy = destroy,
 };

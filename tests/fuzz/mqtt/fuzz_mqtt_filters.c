@@ -1,7 +1,7 @@
 // Filters and names with spaces between them. The trie finds what matching each filter finds.
 #include <assert.h>
 
-#include "broker/listeners/mqtt/core/filters.h"
+#include "broker/names/mqtt_filters.h"
 #include "proto/mqtt/names.h"
 #include "tests/fuzz/fuzz.h"
 

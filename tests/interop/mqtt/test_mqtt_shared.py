@@ -66,6 +66,27 @@ class Shared(MqttCase):
         self.assertTrue(all(got))
         self.assertEqual(sorted(gather([other], 300)[0]), list(range(300)))
 
+    def test_an_idle_group_skips_other_messages_unread_and_misses_no_match(self):
+        client_id = wire.unique()
+        member = self.subscriber(self.filter, client_id=client_id, clean=False, session_expiry=3600)
+        self.wait_no_backlog()
+        member.disconnect()
+        self.wait_consumers(0)  # from here on, dispatch reads nothing for this group
+        self.publish(range(200), level="a/b")
+        self.wait_no_backlog()
+        for number in range(3):
+            self.publish(range(50), level="a/b")
+            self.publish([number])
+        self.publish(range(50), level="a/b")
+        member = self.resume(client_id)
+        self.assertEqual(sorted(gather([member], 3)[0]), [0, 1, 2])
+        for number in range(3, 20):
+            self.publish(range(100, 100 + number), level="a/b")
+            self.publish([number])
+            self.assertEqual(int(member.receive().payload), number)
+        self.publish(range(50), level="a/b")
+        self.wait_no_backlog()
+
     def test_a_stuck_member_keeps_only_its_window_and_only_while_it_is_connected(self):
         stuck = self.subscriber(self.filter, receive_maximum=1)
         self.publish(range(50))

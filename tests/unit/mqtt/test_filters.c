@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "broker/listeners/mqtt/core/filters.h"
+#include "broker/names/mqtt_filters.h"
 #include "proto/mqtt/names.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/mem.h"

@@ -5,12 +5,6 @@
 #include "runtime/account.h"
 #include "runtime/accounts/quota.h"
 
-// The memory of an allocation. The allocator has four size classes for each power of two.
-static inline size_t mqtt_resident_size(size_t size) {
-    size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
-    return (size + step - 1) & ~(step - 1);
-}
-
 // The size of a buffer that each shard or link has. It shrinks with the memory in flight.
 enum { MQTT_BUFFER_SHRINK_MAX = 16 };
 size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard);

@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/front/conn.h"
+#include "runtime/resident_size.h"
 
 enum {
     TLS_BYTES = 20 << 10,
@@ -184,7 +185,7 @@ bool mqtt_room_has_time(struct mqtt_conn *conn) {
 
 uint8_t mqtt_room_enter(struct mqtt_conn *conn) {
     struct mqtt_room *room = room_of(conn);
-    size_t bytes = mqtt_resident_size(sizeof(*conn)) + EXTRA_BYTES;
+    size_t bytes = rt_resident_size(sizeof(*conn)) + EXTRA_BYTES;
     if (broker_net_conn_endpoint(&conn->net)->has_tls) bytes += TLS_BYTES;
     if (!mqtt_usage_admits(&room->channels.state, bytes, conn->front->server->count))
         return PROTO_MQTT_QUOTA_EXCEEDED;

@@ -7,6 +7,7 @@
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/codes.h"
 #include "runtime/machine.h"
+#include "runtime/resident_size.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 10000,
@@ -53,7 +54,7 @@ static void channel_free(struct mqtt_channel *channel) {
     mqtt_requests_clear(channel);
     mqtt_flights_clear(channel);
     HASH_DEL(channel->trunk->channels, channel);
-    mqtt_usage_remove(&channel->memory->state, mqtt_resident_size(channel_size(&channel->device)));
+    mqtt_usage_remove(&channel->memory->state, rt_resident_size(channel_size(&channel->device)));
     rt_free(channel);
     if (!--end->channel_count && end->drained) rt_timer_after(&end->drain_timer, 0);
 }
@@ -352,7 +353,7 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
     channel->end = end;
     channel->owner = owner;
     channel->memory = memory;
-    mqtt_usage_add(&memory->state, mqtt_resident_size(channel_size(&channel->device)));
+    mqtt_usage_add(&memory->state, rt_resident_size(channel_size(&channel->device)));
     end->channel_count++;
     connect_keep(channel, connect);
     channel_place(channel);

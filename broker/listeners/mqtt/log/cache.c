@@ -2,9 +2,10 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/log/internal.h"
+#include "runtime/resident_size.h"
 
 static size_t cost_of(const struct mqtt_payload *payload) {
-    return mqtt_resident_size(sizeof(struct mqtt_cached) + payload->size);
+    return rt_resident_size(sizeof(struct mqtt_cached) + payload->size);
 }
 
 uint8_t *mqtt_cache_add(struct mqtt_payload_cache *cache, struct mqtt_payload *payload) {

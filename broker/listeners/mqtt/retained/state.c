@@ -5,6 +5,7 @@
 #include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/log.h"
+#include "runtime/resident_size.h"
 
 enum { RECORD_SET = 1, RECORD_CLEAR = 2 };
 enum { SWEEP_PAUSE_MS = 5000, SWEEP_STEP_MS = 100 };
@@ -42,7 +43,7 @@ static void value_replace(struct mqtt_retained_space *space, struct mqtt_retaine
 }
 
 static size_t topic_bytes(struct rt_bytes name) {
-    return mqtt_resident_size(sizeof(struct mqtt_retained_topic) + name.size) + MQTT_PAYLOAD_BYTES;
+    return rt_resident_size(sizeof(struct mqtt_retained_topic) + name.size) + MQTT_PAYLOAD_BYTES;
 }
 
 // A topic without a value counts as a deletion.

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/core/memory.h"
+#include "runtime/resident_size.h"
 
 enum { SHRINK_CAPACITY_MIN = 64, LIST_UNIT_BYTES = 16 };
 static_assert(sizeof(struct mqtt_inbox_item) <= 24,
@@ -31,11 +32,11 @@ static uint64_t item_bytes(const struct mqtt_inbox_item *item) {
 static uint32_t list_units(const struct mqtt_inbox_item *item) {
     if (!item->has_many_identifiers) return 0;
     size_t size = (1 + (size_t)item->identifiers.many[0]) * sizeof(uint32_t);
-    return (uint32_t)(mqtt_resident_size(size) / LIST_UNIT_BYTES);
+    return (uint32_t)(rt_resident_size(size) / LIST_UNIT_BYTES);
 }
 
 size_t mqtt_inbox_memory_bytes(const struct mqtt_inbox *inbox) {
-    return mqtt_resident_size(inbox->capacity * sizeof(*inbox->items)) +
+    return rt_resident_size(inbox->capacity * sizeof(*inbox->items)) +
            (size_t)inbox->list_units * LIST_UNIT_BYTES;
 }
 

@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/sessions/internal.h"
+#include "runtime/resident_size.h"
 
 enum { RECEIVED_CAPACITY_MIN = 2 };
 
@@ -9,25 +10,25 @@ enum { RECEIVED_CAPACITY_MIN = 2 };
 
 size_t mqtt_session_bytes(size_t client_size) {
     enum { TABLE_BYTES = 4 * sizeof(void *), DROPPED_BYTES = 32 };  // tables may be half empty
-    return mqtt_resident_size(sizeof(struct mqtt_session) + client_size) + TABLE_BYTES +
+    return rt_resident_size(sizeof(struct mqtt_session) + client_size) + TABLE_BYTES +
            DROPPED_BYTES;
 }
 
 static size_t roles_bytes(const struct mqtt_session_roles *roles) {
-    return roles ? mqtt_resident_size(sizeof(*roles) + roles->role_size + roles->list_size) : 0;
+    return roles ? rt_resident_size(sizeof(*roles) + roles->role_size + roles->list_size) : 0;
 }
 
 static size_t will_bytes(const struct mqtt_will *will) {
-    return will ? mqtt_resident_size(sizeof(*will) + will->size) : 0;
+    return will ? rt_resident_size(sizeof(*will) + will->size) : 0;
 }
 
 static size_t scan_bytes(const struct mqtt_scan *scan) {
-    return scan ? mqtt_resident_size(sizeof(*scan) + scan->cursor_size) : 0;
+    return scan ? rt_resident_size(sizeof(*scan) + scan->cursor_size) : 0;
 }
 
 static size_t received_bytes(const struct mqtt_received_ids *received) {
     if (!received) return 0;
-    return mqtt_resident_size(sizeof(*received) + received->capacity * sizeof(*received->ids));
+    return rt_resident_size(sizeof(*received) + received->capacity * sizeof(*received->ids));
 }
 
 // THE CONNECTION
@@ -132,7 +133,7 @@ struct mqtt_subscription *mqtt_subscription_add(struct mqtt_sessions *sessions,
     if (subscription->group) session->shared_count++;
     session->filter_bytes += subscription->filter_size;
     session->space->counts.subscriptions++;
-    session->space->memory_bytes += mqtt_resident_size(sizeof(*subscription));
+    session->space->memory_bytes += rt_resident_size(sizeof(*subscription));
     return subscription;
 }
 
@@ -146,7 +147,7 @@ void mqtt_subscription_remove(struct mqtt_sessions *sessions,
     if (subscription->group) session->shared_count--;
     session->filter_bytes -= subscription->filter_size;
     session->space->counts.subscriptions--;
-    session->space->memory_bytes -= mqtt_resident_size(sizeof(*subscription));
+    session->space->memory_bytes -= rt_resident_size(sizeof(*subscription));
     mqtt_filters_remove(trie_of(session, subscription->group), &subscription->member);
     if (subscription->group) sessions->host->drop_group(subscription->group);
     rt_free(subscription);

@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_SESSIONS_SESSIONS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_SESSIONS_SESSIONS_H
 
-#include "broker/listeners/mqtt/core/filters.h"
+#include "broker/names/mqtt_filters.h"
 #include "broker/listeners/mqtt/link/events.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
 #include "broker/listeners/mqtt/sessions/inbox.h"

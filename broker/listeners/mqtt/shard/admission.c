@@ -3,6 +3,7 @@
 
 #include "broker/config/config.h"
 #include "broker/listeners/mqtt/shard/internal.h"
+#include "runtime/resident_size.h"
 
 enum {
     // The front of an unclaimed connection may still have its DISCONNECT, which cancels the will.
@@ -185,7 +186,7 @@ static bool has_memory(const struct mqtt_attachment *conn, const struct mqtt_ses
     const struct mqtt_admission *admission = conn->admission;
     const struct mqtt_sessions *sessions = &conn->engine->sessions;
     if (session && admission->connect.will.size <= SMALL_WILL_BYTES) return true;
-    size_t more = mqtt_resident_size(admission->connect.will.size);
+    size_t more = rt_resident_size(admission->connect.will.size);
     if (!session) more += mqtt_session_bytes(admission->client.size);
     return sessions->count < sessions->slots_max && mqtt_space_admits(conn->served, more);
 }

@@ -1,5 +1,6 @@
 // The life of an attachment: the events of its link, and the steps that follow when it is woken.
 #include "broker/listeners/mqtt/shard/internal.h"
+#include "runtime/resident_size.h"
 
 enum {
     TURN_ATTACHMENTS_MAX = 512,
@@ -10,7 +11,7 @@ enum {
 };
 
 static size_t attachment_bytes(const struct mqtt_attachment *conn) {
-    return mqtt_resident_size(sizeof(*conn) + conn->address_size) + PEER_BYTES;
+    return rt_resident_size(sizeof(*conn) + conn->address_size) + PEER_BYTES;
 }
 
 static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct mqtt_peer *peer,

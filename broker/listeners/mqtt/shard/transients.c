@@ -1,6 +1,7 @@
 // Deliveries at QoS 0. They are not logged. Most go to the link at once; the others wait in memory,
 // each behind the items that its inbox had when it came.
 #include "broker/listeners/mqtt/shard/internal.h"
+#include "runtime/resident_size.h"
 
 enum {
     SPACE_BYTES_MAX = 32 << 20,  // in one shard
@@ -41,7 +42,7 @@ static struct mqtt_message_copy *copy_new(struct mqtt_served_space *served,
     copy->key = fanout->key;
     copy->holds = 0;
     copy->size = size;
-    mqtt_usage_add(&served->transients, mqtt_resident_size(sizeof(*copy) + size));
+    mqtt_usage_add(&served->transients, rt_resident_size(sizeof(*copy) + size));
     return copy;
 }
 
@@ -62,7 +63,7 @@ static void transient_queue(struct mqtt_attachment *conn, struct mqtt_message_co
         transient->identifiers[i] = recipient->identifiers.values[i];
     copy->holds++;
     conn->transient_bytes += size + copy->size;
-    mqtt_usage_add(&conn->served->transients, mqtt_resident_size(size));
+    mqtt_usage_add(&conn->served->transients, rt_resident_size(size));
     rt_list_push_back(&conn->transients, &transient->link);
 }
 
@@ -70,11 +71,11 @@ static void transient_free(struct mqtt_attachment *conn, struct transient *trans
     struct mqtt_message_copy *copy = transient->copy;
     size_t size = transient_size(transient->identifier_count);
     conn->transient_bytes -= size + copy->size;
-    mqtt_usage_remove(&conn->served->transients, mqtt_resident_size(size));
+    mqtt_usage_remove(&conn->served->transients, rt_resident_size(size));
     rt_list_remove(&transient->link);
     rt_free(transient);
     if (--copy->holds) return;
-    mqtt_usage_remove(&conn->served->transients, mqtt_resident_size(sizeof(*copy) + copy->size));
+    mqtt_usage_remove(&conn->served->transients, rt_resident_size(sizeof(*copy) + copy->size));
     rt_free(copy);
 }
 

@@ -2,8 +2,8 @@
 //
 // Members are embedded in the caller's subscriptions. A level that no other filter shares costs
 // about 80 bytes and its text; a final `#` costs nothing.
-#ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_FILTERS_H
-#define GEMINGA_BROKER_LISTENERS_MQTT_CORE_FILTERS_H
+#ifndef GEMINGA_BROKER_NAMES_MQTT_FILTERS_H
+#define GEMINGA_BROKER_NAMES_MQTT_FILTERS_H
 
 #include "runtime/bytes.h"
 

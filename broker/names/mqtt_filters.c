@@ -1,14 +1,15 @@
 // A node is one level of a filter. It points to its child `+`, and to its literal child if it has
 // only one. All other literal children are in one hash table, which thus grows with the number of
 // filters and not of their levels. A node exists as long as it has a member or a child.
-#include "broker/listeners/mqtt/core/filters.h"
+#include "broker/names/mqtt_filters.h"
 
 #include <assert.h>
+#include <string.h>
 
-#include "broker/listeners/mqtt/core/memory.h"
 #include "proto/mqtt/names.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/mem.h"
+#include "runtime/resident_size.h"
 
 enum { BUCKETS_MIN = 8, SHRINK_RATIO = 8 };
 
@@ -138,7 +139,7 @@ static struct mqtt_filter_node *add_node(struct mqtt_filters *filters,
                                          struct mqtt_filter_node *parent, struct rt_bytes level) {
     assert(level.size <= UINT16_MAX);
     struct mqtt_filter_node *node = rt_alloc_zero(1, node_size(level.size));
-    filters->memory_bytes += mqtt_resident_size(node_size(level.size));
+    filters->memory_bytes += rt_resident_size(node_size(level.size));
     node->parent = parent;
     node->filters[MULTI_LEVEL].ending = MULTI_LEVEL;
     node->size = (uint16_t)level.size;
@@ -163,7 +164,7 @@ static void prune(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
             parent->plus = NULL;
         else
             unlink_literal(filters, node);
-        filters->memory_bytes -= mqtt_resident_size(node_size(node->size));
+        filters->memory_bytes -= rt_resident_size(node_size(node->size));
         rt_free(node);
         node = parent;
     }
@@ -212,8 +213,8 @@ static bool next_node_level(struct proto_mqtt_levels *levels, struct rt_bytes *l
 }
 
 size_t mqtt_filter_bytes_max(struct rt_bytes text) {
-    size_t level_bytes = mqtt_resident_size(node_size(1)) + 2 * sizeof(void *);
-    return proto_mqtt_level_count(text) * level_bytes + mqtt_resident_size(text.size);
+    size_t level_bytes = rt_resident_size(node_size(1)) + 2 * sizeof(void *);
+    return proto_mqtt_level_count(text) * level_bytes + rt_resident_size(text.size);
 }
 
 void mqtt_filters_add(struct mqtt_filters *filters, struct rt_bytes text,
