@@ -62,7 +62,7 @@ static void push_to_bucket(struct mqtt_filters *filters, struct mqtt_filter_node
 static void resize_table(struct mqtt_filters *filters, size_t count) {
     struct mqtt_filter_node **old = filters->buckets;
     size_t old_count = filters->bucket_count;
-    filters->buckets = rt_alloc_zero(count, sizeof(void *));
+    filters->buckets = (struct mqtt_filter_node **)rt_alloc_zero(count, sizeof(void *));
     filters->bucket_count = count;
     filters->memory_bytes += count * sizeof(void *);
     filters->memory_bytes -= old_count * sizeof(void *);
@@ -72,7 +72,7 @@ static void resize_table(struct mqtt_filters *filters, size_t count) {
             push_to_bucket(filters, node);
         }
     }
-    rt_free(old);
+    rt_free((void *)old);
 }
 
 static bool has_text(const struct mqtt_filter_node *node, struct rt_bytes level) {
@@ -198,7 +198,7 @@ void mqtt_filters_fini(struct mqtt_filters *filters) {
         }
     }
     free_branch(filters->root);
-    rt_free(filters->buckets);
+    rt_free((void *)filters->buckets);
     mqtt_filters_init(filters, filters->seed);
 }
 

@@ -75,7 +75,7 @@ static void on_added(struct managed_add *add, rt_err err) {
         broker_stats_published(publish->topic, publish->producer, &publish->stored);
         broker_stats_written(publish->topic, publish->stored.bytes, publish->began_ns);
         if (publish->topic->has_listener) stored_tell(publish);
-        broker_topic_wake(publish->topic);
+        broker_topic_wake_for_append(publish->topic);
     }
     over(publish, err);
 }

@@ -183,6 +183,9 @@ struct broker_subscription {
     bool has_oversized;  // a consumer may have an `oversized_size`
     bool is_mirror;      // see mirror.h
     bool is_filtered;    // features select its entries and consumers (`select_consumer` in part.h)
+    // A stored entry does not wake its dispatch. The feature that sets this clears it in
+    // `on_append_done` if the entry may be for the subscription.
+    bool sleeps_through_appends;
     struct rt_flush dispatch;
     uint64_t seeing_parts;  // a bit for each row of the table of features that has `filter_entry`
     struct broker_rate dispatched;

@@ -123,14 +123,23 @@ void broker_topic_tell(struct broker_topic *topic) {
 
 // SUBSCRIPTIONS
 
-void broker_topic_wake(struct broker_topic *topic) {
+static void wake(struct broker_topic *topic, bool is_for_append) {
     struct broker_subscription *subscription, *next;
     HASH_ITER (hh, topic->subscriptions, subscription, next) {
+        if (is_for_append && subscription->sleeps_through_appends) continue;
         if (subscription->consumer_count) broker_subscription_wake(subscription);
     }
     for (struct broker_part *part = topic->parts; part; part = part->next) {
         if (part->kind->on_dispatch_wake) part->kind->on_dispatch_wake(part);
     }
+}
+
+void broker_topic_wake(struct broker_topic *topic) {
+    wake(topic, false);
+}
+
+void broker_topic_wake_for_append(struct broker_topic *topic) {
+    wake(topic, true);
 }
 
 void broker_topic_retry_end(struct broker_topic *topic) {

@@ -341,6 +341,8 @@ void broker_topic_waits_end(struct broker_topic *topic);
 void broker_topic_tell(struct broker_topic *topic);
 // Tells the features that the topic was loaded, or that its settings have changed.
 void broker_topic_parts_configure(struct broker_topic *topic);
+// broker_topic_wake() for an entry that the features have seen in `on_append_done`.
+void broker_topic_wake_for_append(struct broker_topic *topic);
 void broker_topic_retry_end(struct broker_topic *topic);  // undoes broker_topic_retry
 // Reads the topic's own policies, then calls `done`. NULL: applies them to the topic, which is
 // ready.

@@ -110,6 +110,7 @@ static void idle_skip(const struct dependents *self, const struct dependent *dep
     BROKER_HAPPENED(topic, BROKER_EVENT_SKIPPED, broker_subscription_acks(subscription)->done + 1,
                     self->judged, .subscription = subscription);
     (void)broker_subscription_pass(subscription, self->judged);
+    subscription->sleeps_through_appends = true;
 }
 
 static void sweep_fire(struct rt_timer *timer) {
@@ -153,6 +154,7 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
 static void candidate_add(const struct dependents *self, struct dependent *dependent,
                           uint64_t ordinal) {
     idle_skip(self, dependent);
+    dependent->subscription->sleeps_through_appends = false;
     if (dependent->last_candidate < ordinal) dependent->last_candidate = ordinal;
 }
 
