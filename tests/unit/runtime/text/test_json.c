@@ -66,7 +66,7 @@ static void value_add(struct rt_random *random, unsigned depth, struct rt_buf *o
     rt_buf_append(out, rt_bytes_of(is_object ? "}" : "]"));
 }
 
-// Mostly a flat object. Some values are just outside of that, or invalid.
+// An object like that of a message. Some values are rare, or invalid.
 static void flat_add(struct rt_random *random, unsigned depth, struct rt_buf *out) {
     static const char *const names[] = {
         "\"a\":", "\"b\": ", " \"key\" :", "\"\":",  "\"é\":",      "\"payload\":",
@@ -76,6 +76,9 @@ static void flat_add(struct rt_random *random, unsigned depth, struct rt_buf *ou
                                           "-1",
                                           "1.0",
                                           "1e2",
+                                          "1e999",
+                                          "-",
+                                          "1.",
                                           "9223372036854775807",
                                           "9223372036854775808",
                                           "1 2",
@@ -150,16 +153,23 @@ static void *counting_malloc(size_t size) {
 Test(runtime_json, a_long_string_bypasses_the_lexer) {
     enum { SIZE = 50000 };
     json_set_alloc_funcs(counting_malloc, free);
-    for (int is_flat = 0; is_flat < 2; is_flat++) {
+    struct rt_buf text = {0};
+    json_t *value = NULL;
+    rt_buf_print(&text, "{\"a\":[-1.5,null,{}],\"payload\":\"\\n%*s\"}", SIZE - 1, "");
+    cr_assert_eq(rt_json_parse_content(rt_buf_bytes(&text), &value, NULL), RT_OK);
+    cr_expect_eq(json_string_length(json_object_get(value, "payload")), SIZE);
+    cr_expect_lt(allocated, SIZE + 2000);
+    json_decref(value);
+    rt_buf_fini(&text);
+}
+
+Test(runtime_json, deep_documents_have_the_limit_of_jansson) {
+    static const size_t depths[] = {32, 33, 34, 2048, 2049, 100000};
+    for (size_t i = 0; i < sizeof(depths) / sizeof(*depths); i++) {
         struct rt_buf text = {0};
-        json_t *value = NULL;
-        rt_buf_print(&text, "{\"a\":%s,\"payload\":\"\\n%*s\"}", is_flat ? "1" : "[]", SIZE - 1,
-                     "");
-        allocated = 0;
-        cr_assert_eq(rt_json_parse_content(rt_buf_bytes(&text), &value, NULL), RT_OK);
-        cr_expect_eq(json_string_length(json_object_get(value, "payload")), SIZE);
-        cr_expect_lt(allocated, SIZE + 2000);
-        json_decref(value);
+        for (size_t at = 0; at < 2 * depths[i]; at++)
+            rt_buf_append(&text, rt_bytes_of(at < depths[i] ? "[" : "]"));
+        cr_expect_eq(oracle_json_compare(rt_buf_bytes(&text), 0), depths[i] <= 2048);
         rt_buf_fini(&text);
     }
 }
