@@ -192,6 +192,7 @@ static struct dependents *dependents_ensure(struct broker_topic *topic) {
     struct dependents *self = RT_NEW(struct dependents);
     mqtt_filters_init(&self->patterns, rt_random_u64(rt_loop_random(topic->loop)));
     rt_list_init(&self->all);
+    self->judged = broker_ledger_list_last(managed_ledger_spans(topic->log));
     rt_timer_init(&self->sweep, topic->loop, sweep_fire, "broker.dependents");
     broker_part_add(topic, &self->part, &broker_part_dependents);
     return self;

@@ -87,6 +87,20 @@ class Shared(MqttCase):
         self.publish(range(50), level="a/b")
         self.wait_no_backlog()
 
+    def test_an_idle_group_without_a_member_keeps_no_other_messages_after_an_unload(self):
+        client_id = wire.unique()
+        member = self.subscriber(self.filter, client_id=client_id, clean=False, session_expiry=3600)
+        self.publish([0])
+        self.assertEqual(member.receive().payload, b"0")
+        self.wait_no_backlog()
+        member.disconnect()
+        self.wait_consumers(0)
+        self.server.ask("PUT", f"{PARTITION}/unload")
+        self.publish(range(20), level="a/b")
+        self.wait_no_backlog()
+        self.publish([1])
+        self.assertEqual(self.resume(client_id).receive().payload, b"1")
+
     def test_a_stuck_member_keeps_only_its_window_and_only_while_it_is_connected(self):
         stuck = self.subscriber(self.filter, receive_maximum=1)
         self.publish(range(50))
