@@ -6,6 +6,7 @@
 #include "proto/mqtt/names.h"
 #include "runtime/log.h"
 #include "runtime/tick.h"
+#include "runtime/resident_size.h"
 
 enum { RECORD_SET = 1, RECORD_CLEAR = 2 };
 enum { SWEEP_INTERVAL_MS = 5000, SWEEP_STEP_MS = 100 };
@@ -43,7 +44,7 @@ static void value_replace(struct mqtt_retained_space *space, struct mqtt_retaine
 }
 
 static size_t topic_bytes(struct rt_bytes name) {
-    return mqtt_resident_size(sizeof(struct mqtt_retained_topic) + name.size) + MQTT_PAYLOAD_BYTES;
+    return rt_resident_size(sizeof(struct mqtt_retained_topic) + name.size) + MQTT_PAYLOAD_BYTES;
 }
 
 // A topic without a value counts as a deletion.
