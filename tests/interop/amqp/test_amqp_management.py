@@ -514,6 +514,36 @@ class Deployments(unittest.TestCase):
         api(204, "POST", "definitions/%2F", file)
         self.assertEqual(len(api.get("definitions")["bindings"]), 3000)
 
+    def test_a_page_counts_only_its_queues_and_a_sum_counts_all(self):
+        server = self.enterContext(AmqpStandalone(flags=["--loops=2"], management=True))
+        api = Api(server.management_port)
+        api(204, "POST", "definitions", {"vhosts": [{"name": "other"}], "queues": [
+            DURABLE | {"name": f"q{number * 7 % 12}", "vhost": vhost}
+            for number in range(12) for vhost in ("other", "/")]})
+        for number in range(12):
+            api(200, "POST", "exchanges/other/amq.default/publish", message(f"q{number}"))
+        self.assertEqual(server.end(signal.SIGTERM), 0)
+        server.start()
+
+        def loaded():
+            with urlopen(f"{server.http}/admin/v2/broker-stats/load-report", timeout=START_TIMEOUT_S) as answer:
+                return json.load(answer)["numTopics"]
+
+        before = loaded()
+        self.assertEqual([row["messages"] for row in api.get("queues/other?page=2&page_size=3")["items"]], [1] * 3)
+        self.assertLessEqual(loaded() - before, 3)
+        for _ in range(2):  # with idle queues, then with all running
+            overview = api.get("overview")
+            self.assertEqual((overview["queue_totals"]["messages"], overview["object_totals"]["queues"]), (12, 24))
+            self.assertEqual({row["name"]: row["messages"] for row in api.get("vhosts")}, {"/": 0, "other": 12})
+        for kind in ("queues", "exchanges"):
+            for order in ("", "sort=name", "sort=name&sort_reverse=true", "sort_reverse=true", "sort=messages"):
+                whole = [(row["vhost"], row["name"]) for row in api.get(f"{kind}?{order}")]
+                pages = [api.get(f"{kind}?{order}&page_size=5&page={1 + at // 5}") for at in range(0, len(whole), 5)]
+                self.assertEqual([(row["vhost"], row["name"]) for page in pages for row in page["items"]], whole)
+                self.assertEqual({(page["filtered_count"], page["page_count"]) for page in pages},
+                                 {(len(whole), len(pages))})
+
     def test_the_vhost_default_can_have_its_own_namespace(self):
         server = self.enterContext(AmqpStandalone(["geminga.amqpVhosts=default=public/other"], management=True))
         api = Api(server.management_port)

@@ -71,6 +71,7 @@ struct amqp_call {
     bool is_of_all_vhosts, accepts_missing_vhosts;
     json_t *rows;
     size_t unfiltered_count;
+    struct amqp_selection *selection;  // listing.h; NULL: `rows` has all rows
     json_t *facts;  // fanout.h
     const char *node;
     void *state;      // of the present step and its continuations, in the arena

@@ -69,6 +69,10 @@ json_t *amqp_queue_id_json(uint64_t id) {
     return json_sprintf("%016llx", (unsigned long long)id);
 }
 
+uint64_t amqp_queue_id_read(const json_t *text) {
+    return json_is_string(text) ? strtoull(json_string_value(text), NULL, 16) : 0;
+}
+
 static void on_queue(void *owner, const struct amqp_queue_address *queue,
                      const struct amqp_queue_stats *stats) {
     struct page *page = owner;
@@ -79,8 +83,27 @@ static void on_queue(void *owner, const struct amqp_queue_address *queue,
 }
 
 static void queues_list(struct page *page) {
+    const json_t *ids = json_object_get(page->question, "ids");
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        amqp_queues_visit_id(page->server, amqp_queue_id_read(json_array_get(ids, i)), on_queue,
+                             page);
+    if (ids) return;
     while (page_advance(page, amqp_queues_visit(page->server, page->from, on_queue, page)))
         continue;
+}
+
+static void sums_list(struct page *page) {
+    for (const struct amqp_vhost *vhost = NULL; (vhost = amqp_vhost_next(page->server, vhost));) {
+        uint64_t checksum;
+        if (!vhost_enter(page, amqp_vhost_space(vhost))) continue;
+        json_t *row = amqp_meters_sums_json(page->server, vhost, &checksum);
+        if (row && row_begin(page, amqp_vhost_space(vhost))) {
+            json_object_set_new(row, "checksum", amqp_queue_id_json(checksum));
+            row_end(page, row);
+        } else {
+            json_decref(row);
+        }
+    }
 }
 
 static void exchanges_list(struct page *page) {
@@ -213,6 +236,7 @@ static const struct subject {
     struct amqp_session_visitor visitor;
 } subjects[] = {
     {AMQP_ABOUT_QUEUES, .run = queues_list},
+    {AMQP_ABOUT_SUMS, .run = sums_list},
     {AMQP_ABOUT_EXCHANGES, .run = exchanges_list},
     {AMQP_ABOUT_CONNECTIONS, .visitor = {.connection = on_connection}},
     {AMQP_ABOUT_CHANNELS, .visitor = {.connection = connection_enter, .channel = on_channel}},

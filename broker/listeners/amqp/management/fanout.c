@@ -149,8 +149,9 @@ void amqp_fanout_start(struct amqp_call *call, struct amqp_fanout fanout) {
         if ((scope->rights & fanout.rights) == fanout.rights)
             json_object_set_new(vhosts, scope->space, json_string(scope->name));
     }
-    json_t *question = json_pack("{s:s*, s:o, s:s*, s:s*}", "about", fanout.about, "vhosts", vhosts,
-                                 "name", fanout.name, "reason", fanout.reason);
+    json_t *question =
+        json_pack("{s:s*, s:o, s:s*, s:s*, s:O*}", "about", fanout.about, "vhosts", vhosts, "name",
+                  fanout.name, "reason", fanout.reason, "ids", fanout.ids);
     *round = (struct round){.call = call,
                             .fanout = fanout,
                             .brokers = {.listener = AMQP_LISTENER, .done = on_brokers},

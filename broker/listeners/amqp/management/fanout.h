@@ -9,6 +9,7 @@ struct amqp_fanout {
     const char *about;  // AMQP_ABOUT_...; NULL: one row for each broker, which is not asked
     const char *name;   // NULL: all
     const char *reason;
+    json_t *ids;        // of queues, borrowed; NULL: all
     unsigned rights;    // Vhosts in which the caller lacks them are left out.
     bool accepts_gaps;  // Otherwise the call is refused if a broker does not answer.
 };

@@ -15,10 +15,16 @@ static void exchange_add(const struct amqp_scope *scope, const struct amqp_excha
     json_array_append_new(scope->call->rows, row);
 }
 
+static void named_exchange_add(const struct amqp_scope *scope, struct rt_bytes name) {
+    const struct amqp_exchange *exchange = amqp_exchange_find(scope->vhost, name);
+    if (exchange) exchange_add(scope, exchange);
+}
+
 static void exchanges_collect(struct amqp_call *call) {
+    amqp_selection_begin(call, named_exchange_add);
     amqp_scopes_each (scope, call) {
         for (const struct amqp_exchange *at = NULL; (at = amqp_exchange_next(scope->vhost, at));)
-            exchange_add(scope, at);
+            amqp_selection_add(scope, at->name);
     }
 }
 
@@ -54,7 +60,7 @@ static void exchanges_count(struct amqp_call *call) {
 }
 
 const struct amqp_operation amqp_list_exchanges = {
-    .steps = {amqp_step_open_vhosts, exchanges_collect, amqp_step_filter_rows, exchanges_count,
+    .steps = {amqp_step_open_vhosts, exchanges_collect, amqp_step_select_rows, exchanges_count,
               amqp_step_answer_rows}};
 const struct amqp_operation amqp_show_exchange = {
     .steps = {amqp_step_open_vhosts, exchange_collect, exchanges_count, amqp_step_answer_row}};

@@ -7,7 +7,16 @@
 
 // As in RabbitMQ, `name` filters only together with `page`, and ignores the case of letters.
 void amqp_step_filter_rows(struct amqp_call *call);
-void amqp_step_answer_rows(struct amqp_call *call);  // follows the filter
+
+// A list of objects with a name in a vhost builds only the rows that it needs. Its first step notes
+// every object with amqp_selection_add. The next one is amqp_step_select_rows, which filters, cuts
+// the page if the names decide its order, and calls `make` for each object that remains.
+typedef void amqp_row_maker(const struct amqp_scope *scope, struct rt_bytes name);
+void amqp_selection_begin(struct amqp_call *call, amqp_row_maker *make);
+void amqp_selection_add(const struct amqp_scope *scope, struct rt_bytes name);
+void amqp_step_select_rows(struct amqp_call *call);
+
+void amqp_step_answer_rows(struct amqp_call *call);  // follows the filter or the selection
 void amqp_step_answer_row(struct amqp_call *call);   // the first one, or 404
 
 #endif

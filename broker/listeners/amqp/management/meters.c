@@ -267,9 +267,14 @@ void amqp_meters_close(struct amqp_server *server) {
 
 // JSON
 
-static json_t *sample_json(const struct amqp_meters *meters, const struct sample *sample) {
+static const double *rates_of(const struct amqp_meters *meters, const struct sample *sample) {
+    static const double none[QUEUE_STATS] = {0};
     uint64_t key;
     const struct meter *meter = meters ? meter_find(meters, sample, &key) : NULL;
+    return meter ? meter->rates : none;
+}
+
+static json_t *sample_json(const struct sample *sample, const double *rates) {
     json_t *levels = json_object(), *totals = json_object();
     for (size_t i = 0; i < sample->count; i++) {
         const struct statistic *statistic = &sample->stats[i];
@@ -277,8 +282,7 @@ static json_t *sample_json(const struct amqp_meters *meters, const struct sample
         amqp_member_set_count(statistic->details ? totals : levels, statistic->member,
                               sample->values[i]);
         if (statistic->details)
-            json_object_set_new(totals, statistic->details,
-                                json_pack("{s:f}", "rate", meter ? meter->rates[i] : 0.0));
+            json_object_set_new(totals, statistic->details, json_pack("{s:f}", "rate", rates[i]));
     }
     json_object_set_new(levels, "message_stats", totals);
     return levels;
@@ -288,13 +292,38 @@ json_t *amqp_meters_queue_json(const struct amqp_server *server,
                                const struct amqp_queue_address *address,
                                const struct amqp_queue_stats *stats) {
     const struct sample sample = queue_sample(address, stats);
-    return sample_json(server->meters, &sample);
+    return sample_json(&sample, rates_of(server->meters, &sample));
 }
 
 json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
                                   const struct amqp_exchange *exchange) {
     const struct sample sample = exchange_sample(space, exchange);
-    return sample_json(server->meters, &sample);
+    return sample_json(&sample, rates_of(server->meters, &sample));
+}
+
+uint64_t amqp_queue_checksum(const struct amqp_queue_address *address) {
+    return rt_siphash(0, address->id, address->name);
+}
+
+json_t *amqp_meters_sums_json(struct amqp_server *server, const struct amqp_vhost *vhost,
+                              uint64_t *checksum) {
+    struct sample sums = {.stats = queue_stats, .count = QUEUE_STATS};
+    double rate_sums[QUEUE_STATS] = {0};
+    bool has_any = false;
+    *checksum = 0;
+    for (const struct amqp_queue_definition *at = NULL; (at = amqp_queue_next(vhost, at));) {
+        struct amqp_queue_stats stats;
+        if (!amqp_queues_stats(server, at->address.id, &stats)) continue;
+        const struct sample sample = queue_sample(&at->address, &stats);
+        const double *rates = rates_of(server->meters, &sample);
+        for (size_t i = 0; i < QUEUE_STATS; i++) {
+            sums.values[i] += sample.values[i];
+            rate_sums[i] += rates[i];
+        }
+        *checksum += amqp_queue_checksum(&at->address);
+        has_any = true;
+    }
+    return has_any ? sample_json(&sums, rate_sums) : NULL;
 }
 
 void amqp_stats_add(json_t *sum, json_t *more) {

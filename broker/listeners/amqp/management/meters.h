@@ -17,6 +17,11 @@ json_t *amqp_meters_queue_json(const struct amqp_server *server,
                                const struct amqp_queue_stats *stats);
 json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
                                   const struct amqp_exchange *exchange);
+// The same for all queues of the vhost that are open on this loop, or NULL if none is. `checksum`
+// is the sum of their checksums, which tells one set of queues from another.
+json_t *amqp_meters_sums_json(struct amqp_server *server, const struct amqp_vhost *vhost,
+                              uint64_t *checksum);
+uint64_t amqp_queue_checksum(const struct amqp_queue_address *address);
 // Adds each number in `more`, on all levels, to the same member of `sum`.
 void amqp_stats_add(json_t *sum, json_t *more);
 

@@ -9,9 +9,9 @@
 // queue_calls.c
 extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge_queue,
     amqp_delete_queue;
-void amqp_step_collect_queues(struct amqp_call *call);
-// Adds counts and rates to the rows of queues. It starts the queues that do not run.
-void amqp_step_count_queues(struct amqp_call *call);
+// Sets the rows to counts and rates whose sums are those of all queues. Each row has "vhost", and
+// stands for one or more of its queues. It has no counts if they are not known.
+void amqp_step_sum_queues(struct amqp_call *call);
 // Returns the queue that the request names, unless it is missing, exclusive or the caller may not
 // do that with it (BROKER_OP_READ or BROKER_OP_DELETE); the call is then refused.
 const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call,

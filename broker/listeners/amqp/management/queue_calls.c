@@ -109,11 +109,17 @@ static void row_add(const struct amqp_scope *scope, const struct amqp_queue_defi
     json_array_append_new(scope->call->rows, row);
 }
 
-void amqp_step_collect_queues(struct amqp_call *call) {
+static void named_row_add(const struct amqp_scope *scope, struct rt_bytes name) {
+    const struct amqp_queue_definition *queue = amqp_queue_find(scope->vhost, name);
+    if (queue) row_add(scope, queue);
+}
+
+static void queues_collect(struct amqp_call *call) {
+    amqp_selection_begin(call, named_row_add);
     amqp_scopes_each (scope, call) {
         for (const struct amqp_queue_definition *at = NULL;
              (at = amqp_queue_next(scope->vhost, at));)
-            row_add(scope, at);
+            amqp_selection_add(scope, at->address.name);
     }
 }
 
@@ -130,6 +136,7 @@ struct idle_queue {
 struct counting {
     json_t *rows_by_id;
     const char *name;  // of the only queue, or NULL
+    json_t *ids;       // of the rows; NULL: they are many, and all queues are asked for
     struct idle_queue *idle;
     bool has_failed;
 };
@@ -151,8 +158,8 @@ static void facts_take(struct amqp_call *call) {
 
 static void fanout_start(struct amqp_call *call, amqp_step *next) {
     const struct counting *counting = call->state;
-    amqp_fanout_start(
-        call, (struct amqp_fanout){AMQP_ABOUT_QUEUES, counting->name, .accepts_gaps = true});
+    amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_QUEUES, counting->name,
+                                                 .ids = counting->ids, .accepts_gaps = true});
     call->next = next;
 }
 
@@ -247,26 +254,73 @@ static void idle_queues_find(struct amqp_call *call) {
     idle_queues_ask(call);
 }
 
+static bool wants_counts(const struct amqp_call *call) {
+    return !amqp_call_flag(call, "disable_stats") || amqp_call_flag(call, "enable_queue_totals");
+}
+
 static void counting_begin(struct amqp_call *call, const char *name) {
-    if (amqp_call_flag(call, "disable_stats") && !amqp_call_flag(call, "enable_queue_totals"))
-        return;
+    enum { IDS_MAX = 500 };  // the largest page
+    if (!wants_counts(call)) return;
     struct counting *counting = call->state = rt_arena_zero(&call->arena, 1, sizeof(*counting));
     counting->name = name;
     counting->rows_by_id = amqp_call_keep(call, json_object());
+    if (json_array_size(call->rows) <= IDS_MAX) counting->ids = amqp_call_keep(call, json_array());
     for (size_t i = 0; i < json_array_size(call->rows); i++) {
-        json_t *row = json_array_get(call->rows, i);
-        json_object_set(counting->rows_by_id, json_string_value(json_object_get(row, "id")), row);
+        json_t *row = json_array_get(call->rows, i), *id = json_object_get(row, "id");
+        json_object_set(counting->rows_by_id, json_string_value(id), row);
+        if (counting->ids) json_array_append(counting->ids, id);
     }
     fanout_start(call, idle_queues_find);
 }
 
-void amqp_step_count_queues(struct amqp_call *call) {
+static void queues_count(struct amqp_call *call) {
     counting_begin(call, NULL);
 }
 
-const struct amqp_operation amqp_list_queues = {
-    .steps = {amqp_step_open_vhosts, amqp_step_collect_queues, amqp_step_filter_rows,
-              amqp_step_count_queues, amqp_step_answer_rows}};
+const struct amqp_operation amqp_list_queues = {.steps = {amqp_step_open_vhosts, queues_collect,
+                                                          amqp_step_select_rows, queues_count,
+                                                          amqp_step_answer_rows}};
+
+// SUMS. Each loop adds up the queues that run on it. If these are not exactly the queues that are
+// defined, the queues are counted one by one, which starts the idle ones.
+
+static bool sums_are_complete(const struct amqp_call *call) {
+    uint64_t difference = 0;
+    amqp_scopes_each (scope, call) {
+        for (const struct amqp_queue_definition *at = NULL;
+             (at = amqp_queue_next(scope->vhost, at));)
+            difference += amqp_queue_checksum(&at->address);
+    }
+    for (size_t i = 0; i < json_array_size(call->facts); i++)
+        difference -=
+            amqp_queue_id_read(json_object_get(json_array_get(call->facts, i), "checksum"));
+    return difference == 0;
+}
+
+static void sums_take(struct amqp_call *call) {
+    if (sums_are_complete(call)) {
+        call->rows = call->facts;
+        return;
+    }
+    amqp_scopes_each (scope, call) {
+        for (const struct amqp_queue_definition *at = NULL;
+             (at = amqp_queue_next(scope->vhost, at));)
+            row_add(scope, at);
+    }
+    queues_count(call);
+}
+
+void amqp_step_sum_queues(struct amqp_call *call) {
+    if (wants_counts(call)) {
+        amqp_fanout_start(call, (struct amqp_fanout){AMQP_ABOUT_SUMS, .accepts_gaps = true});
+        call->next = sums_take;
+        return;
+    }
+    amqp_scopes_each (scope, call) {
+        if (amqp_queue_next(scope->vhost, NULL))
+            json_array_append_new(call->rows, json_pack("{s:s}", "vhost", scope->name));
+    }
+}
 
 // ONE QUEUE
 

@@ -53,11 +53,10 @@ static void vhosts_collect(struct amqp_call *call) {
 }
 
 const struct amqp_operation amqp_list_vhosts = {
-    .steps = {amqp_step_open_vhosts, amqp_step_collect_queues, amqp_step_count_queues,
-              vhosts_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
+    .steps = {amqp_step_open_vhosts, amqp_step_sum_queues, vhosts_collect, amqp_step_filter_rows,
+              amqp_step_answer_rows}};
 const struct amqp_operation amqp_show_vhost = {
-    .steps = {amqp_step_open_vhosts, amqp_step_collect_queues, amqp_step_count_queues,
-              vhosts_collect, amqp_step_answer_row}};
+    .steps = {amqp_step_open_vhosts, amqp_step_sum_queues, vhosts_collect, amqp_step_answer_row}};
 
 // CREATING
 
@@ -92,15 +91,18 @@ static void connections_count(struct amqp_call *call) {
 
 static json_t *object_totals(const struct amqp_call *call) {
     json_t *totals = json_pack("{s:i, s:i}", "connections", 0, "channels", 0);
-    size_t exchanges = 0;
+    size_t exchanges = 0, queues = 0;
     amqp_scopes_each (scope, call) {
         for (const struct amqp_exchange *at = NULL; (at = amqp_exchange_next(scope->vhost, at));)
             exchanges++;
+        for (const struct amqp_queue_definition *at = NULL;
+             (at = amqp_queue_next(scope->vhost, at));)
+            queues++;
     }
     for (size_t i = 0; i < json_array_size(call->facts); i++)
         amqp_stats_add(totals, json_array_get(call->facts, i));
     amqp_member_set_count(totals, "exchanges", exchanges);
-    amqp_member_set_count(totals, "queues", json_array_size(call->rows));
+    amqp_member_set_count(totals, "queues", queues);
     return totals;
 }
 
@@ -134,5 +136,5 @@ static void overview_collect(struct amqp_call *call) {
 }
 
 const struct amqp_operation amqp_show_overview = {
-    .steps = {amqp_step_open_vhosts, amqp_step_collect_queues, amqp_step_count_queues,
-              connections_count, overview_collect, amqp_step_answer_row}};
+    .steps = {amqp_step_open_vhosts, amqp_step_sum_queues, connections_count, overview_collect,
+              amqp_step_answer_row}};

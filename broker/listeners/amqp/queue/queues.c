@@ -247,6 +247,12 @@ uint64_t amqp_queues_visit(struct amqp_server *server, uint64_t number, amqp_que
     return queue ? queue->number : 0;
 }
 
+void amqp_queues_visit_id(struct amqp_server *server, uint64_t id, amqp_queue_visit_fn *visit,
+                          void *context) {
+    const struct amqp_queue *queue = queue_find(server, id);
+    if (queue) amqp_queues_visit(server, queue->number, visit, context);
+}
+
 uint64_t amqp_queues_silence_s(struct amqp_server *server, uint64_t id) {
     const struct amqp_queue *queue = queue_find(server, id);
     uint64_t now_ns = rt_loop_now(server->loop), since_ns = now_ns;

@@ -20,6 +20,9 @@ typedef void amqp_queue_visit_fn(void *context, const struct amqp_queue_address 
                                  const struct amqp_queue_stats *stats);
 uint64_t amqp_queues_visit(struct amqp_server *server, uint64_t number, amqp_queue_visit_fn *visit,
                            void *context);
+// Reports the queue with this id if it is open on this loop.
+void amqp_queues_visit_id(struct amqp_server *server, uint64_t id, amqp_queue_visit_fn *visit,
+                          void *context);
 // False: no queue with this id is open on this loop.
 bool amqp_queues_stats(struct amqp_server *server, uint64_t id, struct amqp_queue_stats *stats);
 // Returns the longest time for which a client of the queue has held messages and settled none.
