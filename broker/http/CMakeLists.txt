@@ -24,6 +24,7 @@ gem_library(gem_broker_admin
         namespaces/namespaces.c namespaces/offload_policies.c namespaces/policy_check.c
         namespaces/own_spaces.c namespaces/permissions.c namespaces/removed_routes.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
         stats/broker_stats.c stats/internals.c stats/key_stats.c stats/replication_stats.c stats/stats_merge.c
+        stats/stats_tree.c
         stats/lag.c stats/rate_history.c stats/why_blocked.c
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c
         stats/topic_details.c
@@ -32,7 +33,7 @@ gem_library(gem_broker_admin
         topics/encoding.c topics/halves.c topics/lookup.c topics/manage_call.c topics/messages.c topics/offload.c
         topics/message_json.c topics/partitions.c topics/positions.c
         topics/publishing.c topics/schema_json.c topics/schemas.c
-        topics/subscriptions.c topics/topic_bundle.c topics/topic_call.c
+        topics/subscriptions.c topics/topic_branches.c topics/topic_bundle.c topics/topic_call.c
         topics/topic_policies.c topics/topic_properties.c topics/topics.c topics/websocket.c
         region/custody.c region/salvage.c region/salvaged_topics.c
         region/restored_ledgers.c region/restored_topics.c

@@ -12,11 +12,18 @@
 #include "broker/service/identity/role_account.h"
 #include "broker/types/admin_reply.h"
 #include "broker/types/topic_loop.h"
+#include "runtime/http/http_route.h"
 
 // READING THE REQUEST
 
+// Returns NULL if the route has no such parameter.
+static const char *param_find(struct admin_call *call, const char *name) {
+    return rt_http_route_param(rt_http_matched(call->http), rt_http_path(call->http), name,
+                               call->arena);
+}
+
 const char *admin_param(struct admin_call *call, const char *name) {
-    const char *value = rt_http_param(call->http, name);
+    const char *value = param_find(call, name);
     if (!value && strcmp(name, "domain") == 0) {
         bool is_non_persistent = strstr(rt_http_matched(call->http)->pattern, "/non-persistent/");
         return is_non_persistent ? "non-persistent" : "persistent";
@@ -27,7 +34,7 @@ const char *admin_param(struct admin_call *call, const char *name) {
 }
 
 const char *admin_query(struct admin_call *call, const char *name) {
-    return rt_http_query(call->http, name);
+    return rt_http_query_value(rt_http_query_text(call->http), name, call->arena);
 }
 
 bool admin_query_is_true(struct admin_call *call, const char *name, bool fallback) {
@@ -36,7 +43,7 @@ bool admin_query_is_true(struct admin_call *call, const char *name, bool fallbac
 }
 
 bool admin_is_number(struct admin_call *call, const char *name) {
-    const char *text = rt_http_param(call->http, name);
+    const char *text = param_find(call, name);
     if (!text) text = admin_query(call, name);
     if (!text || !*text) return true;
     const char *digits = text + (*text == '-');
@@ -92,7 +99,7 @@ struct rt_bytes admin_subscription(struct admin_call *call) {
     struct rt_bytes once = rt_bytes_of(admin_param(call, "subscription"));
     struct rt_buf text = {0};
     bool is_encoded_once =
-        !rt_http_param(call->http, "topic") || strncmp(call->route->pattern, "/ws/", 4) == 0;
+        !param_find(call, "topic") || strncmp(call->route->pattern, "/ws/", 4) == 0;
     if (is_encoded_once) return admin_param_text(call, "subscription");
     struct rt_bytes kept = broker_name_decode(once, &text) ? once : rt_buf_bytes(&text);
     kept = rt_arena_copy(call->arena, kept);
@@ -240,7 +247,7 @@ static bool default_replace(struct admin_call *call, json_t *value) {
 }
 
 void admin_replace_default(struct admin_call *call, const char *exists) {
-    const char *space = rt_http_param(call->http, "namespace");
+    const char *space = param_find(call, "namespace");
     bool is_own = admin_guest(call->admin) && strcmp(admin_param(call, "tenant"), "public") == 0 &&
                   (!space || strcmp(space, "default") == 0);
     call->exists = exists;
@@ -301,6 +308,44 @@ unsigned admin_shard_of_space(const struct admin_call *call, const char *tenant,
     return broker_namespace_shard(rt_bytes_of(name), call->site->shard_count);
 }
 
+// BRANCHES. They are in the list of calls, so a stopping broker cancels their steps and requests.
+
+void admin_branch_begin(struct admin_call *branch, const struct admin_call *call,
+                        struct rt_arena *arena, admin_handler *answered) {
+    assert(call->shard == 0);
+    *branch = (struct admin_call){.admin = call->admin,
+                                  .site = call->site,
+                                  .http = call->http,
+                                  .route = call->route,
+                                  .role = call->role,
+                                  .proxy = call->proxy,
+                                  .lists = call->lists,
+                                  .identity = call->identity,
+                                  .arena = arena,
+                                  .body = call->body,
+                                  .tenant_record = call->tenant_record,
+                                  .space_record = call->space_record,
+                                  .is_identified = call->is_identified,
+                                  .branch_answered = answered};
+    admin_steps_init(branch);
+    rt_list_push_back(&call->admin->calls, &branch->link);
+}
+
+static void branch_answer(struct admin_call *branch) {
+    branch->answer.body = rt_arena_copy(branch->arena, branch->answer.body);
+    if (branch->shard) return admin_visit(branch, 0, branch->branch_answered);
+    branch->arrived = branch->branch_answered;
+    rt_task_init(&branch->travel, on_arrived, "admin.branch");
+    rt_defer(branch->site->topics->loop, &branch->travel);
+}
+
+void admin_branch_end(struct admin_call *branch) {
+    assert(!branch->steps.is_running && branch->shard == 0);
+    rt_list_remove(&branch->link);
+    json_decref(branch->result);
+    json_decref(branch->put);
+}
+
 // ANSWERING
 
 // A client of a port in bindAddresses can reach only the addresses of that port's listener.
@@ -341,6 +386,7 @@ static void on_answer_arrived(struct admin_call *call) {
 // The body is copied if the answer is not sent at once, because the caller releases it.
 static void answer_send(struct admin_call *call, struct admin_answer answer) {
     call->answer = answer;
+    if (call->branch_answered) return branch_answer(call);
     if (!call->shard) return answer_run(call);
     call->answer.body.data = (const uint8_t *)rt_arena_text(call->arena, answer.body);
     answer_count(call, rt_budget_charge);

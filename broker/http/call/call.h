@@ -81,6 +81,7 @@ struct admin_call {
     json_t *tenant_record, *space_record;  // that have permitted the route; held
     struct rt_task travel;
     admin_handler *arrived, *each, *then;
+    admin_handler *branch_answered;  // NULL: the call is no branch
     // Request to another broker that is under way (forward.h); NULL: none.
     struct admin_forward *forward;
     struct admin_bundle_calls *shares;  // state of a call about bundles (shares.h)
@@ -203,6 +204,14 @@ void admin_visit(struct admin_call *call, unsigned shard, admin_handler *arrived
 void admin_visit_all(struct admin_call *call, admin_handler *each, admin_handler *then);
 // Returns the loop of a namespace's non-persistent topics.
 unsigned admin_shard_of_space(const struct admin_call *call, const char *tenant, const char *space);
+
+// BRANCHES. A branch does one part of a call, beside other branches and on any loop, while the call
+// waits on the first loop. It is used like a call, but its answer is not sent: `answered` finds it
+// in `answer`, on the first loop and in a later turn. Branches share the request and `body`. They
+// must not change these, nor use rt_http_param or rt_http_query, which allocate in the request.
+void admin_branch_begin(struct admin_call *branch, const struct admin_call *call,
+                        struct rt_arena *arena, admin_handler *answered);
+void admin_branch_end(struct admin_call *branch);  // after `answered`; releases its `result`
 
 // ANSWERING. A call is answered exactly once, from any loop.
 void admin_reply(struct admin_call *call, int status, const char *type, struct rt_bytes body);

@@ -20,14 +20,19 @@ void field_bool(json_t *object, const char *key, bool value) {
 
 // Other brokers and the commands read answers with rt_json_parse, which refuses a NUL. So that
 // becomes a question mark, too.
-void field_text(json_t *object, const char *key, struct rt_bytes value) {
+json_t *field_text_json(struct rt_bytes value) {
     struct rt_buf plain = {0};
     if (value.size && memchr(value.data, 0, value.size)) rt_buf_append(&plain, value);
     for (size_t i = 0; i < plain.size; i++) {
         if (!plain.data[i]) plain.data[i] = '?';
     }
-    json_object_set_new(object, key, rt_json_text(plain.size ? rt_buf_bytes(&plain) : value));
+    json_t *text = rt_json_text(plain.size ? rt_buf_bytes(&plain) : value);
     rt_buf_fini(&plain);
+    return text;
+}
+
+void field_text(json_t *object, const char *key, struct rt_bytes value) {
+    json_object_set_new(object, key, field_text_json(value));
 }
 
 void field_position(json_t *object, const char *key, struct proto_ml_position position) {

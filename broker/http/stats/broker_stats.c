@@ -177,11 +177,10 @@ static void row_print(struct listing *self) {
                                                 .broker = admin_broker_id(self->call.admin)};
     const struct broker_topic *topic = broker_topic_find(self->call.site->topics, row->full);
     bool is_there = topic && topic->state == BROKER_TOPIC_READY && topic->log;
-    json_t *stats = is_there ? topic_stats_json(topic, &options) : json_object();
     levels_print(self, levels_shared(self));
     key_print(&self->piece, row->full);
-    rt_json_print(stats, &self->piece);
-    json_decref(stats);
+    stats_print(is_there ? topic_stats_build(topic, &options) : stats_new(&self->arena),
+                &self->piece);
     rt_arena_clear(&self->arena);
     self->at++;
 }

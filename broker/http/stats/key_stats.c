@@ -1,24 +1,25 @@
 #include "broker/http/stats/key_stats.h"
 
-#include "broker/http/call/fields.h"
 #include "broker/topic/key_stats.h"
 
-static json_t *ranges_json(const struct broker_keys *keys, const struct broker_member *member) {
+static void ranges_add(struct stats_value *out, const struct broker_keys *keys,
+                       const struct broker_member *member) {
     struct broker_slot_range *ranges;
     size_t count = broker_key_stats_ranges(keys, member, &ranges);
-    json_t *out = json_array();
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(out, json_pack("[i,i]", ranges[i].first, ranges[i].last));
+    struct stats_value *list = stats_add(out, "keyHashRangeArrays", STATS_ARRAY);
+    for (size_t i = 0; i < count; i++) {
+        struct stats_value *range = stats_add(list, NULL, STATS_ARRAY);
+        stats_integer(range, NULL, ranges[i].first);
+        stats_integer(range, NULL, ranges[i].last);
+    }
     rt_free(ranges);
-    return out;
 }
 
-static json_t *draining_json(const struct broker_draining_slot *slot) {
-    json_t *out = json_object();
-    field_int(out, "hash", slot->number);
-    field_int(out, "unackMsgs", slot->unacked);
-    field_int(out, "blockedAttempts", slot->waiting);
-    return out;
+static void slot_add(struct stats_value *list, const struct broker_draining_slot *slot) {
+    struct stats_value *out = stats_add(list, NULL, STATS_OBJECT);
+    stats_count(out, "hash", slot->number);
+    stats_count(out, "unackMsgs", slot->unacked);
+    stats_count(out, "blockedAttempts", slot->waiting);
 }
 
 // Returns the index of the holder's first slot. The slots are sorted by the addresses of holders.
@@ -35,41 +36,40 @@ static size_t first_of(const struct broker_member *holder, const struct broker_d
     return low;
 }
 
-// Adds the draining slots of a consumer. Returns the number of unacknowledged entries.
-static uint64_t draining_add(json_t *out, const struct broker_member *member,
-                             const struct broker_draining_slot *slots, size_t count) {
-    json_t *list = json_array();
+// Adds the draining slots of a consumer.
+static void draining_add(struct stats_value *out, const struct broker_member *member,
+                         const struct broker_draining_slot *slots, size_t count) {
+    const size_t first = first_of(member, slots, count);
+    size_t end = first;
     uint64_t unacked = 0;
-    for (size_t i = first_of(member, slots, count); i < count && slots[i].holder == member; i++) {
-        json_array_append_new(list, draining_json(&slots[i]));
-        unacked += slots[i].unacked;
-    }
-    field_int(out, "drainingHashesCount", json_array_size(list));
-    field_int(out, "drainingHashesClearedTotal", member->drained);
-    field_int(out, "drainingHashesUnackedMessages", unacked);
-    json_object_set_new(out, "drainingHashes", list);
-    return unacked;
+    for (; end < count && slots[end].holder == member; end++) unacked += slots[end].unacked;
+    stats_count(out, "drainingHashesCount", end - first);
+    stats_count(out, "drainingHashesClearedTotal", member->drained);
+    stats_count(out, "drainingHashesUnackedMessages", unacked);
+    struct stats_value *list = stats_add(out, "drainingHashes", STATS_ARRAY);
+    for (size_t i = first; i < end; i++) slot_add(list, &slots[i]);
 }
 
-void key_stats_add(json_t *out, json_t *consumers, const struct broker_subscription *subscription) {
+void key_stats_add(struct stats_value *out, const struct stats_value *consumers,
+                   const struct broker_subscription *subscription) {
     const struct broker_keys *keys = &subscription->keys;
     struct broker_draining_slot *slots;
     uint64_t cleared = 0, unacked = 0;
-    size_t i = 0;
+    struct stats_value *one = consumers->first;
     if (subscription->type != BROKER_SUB_KEY_SHARED) return;
     size_t count = broker_key_stats_draining(keys, &slots);
     for (size_t j = 0; j < count; j++) unacked += slots[j].unacked;
     rt_list_each (node, &subscription->consumers) {
         const struct broker_member *member =
             &rt_container_of(node, struct broker_consumer, link)->member;
-        json_t *one = json_array_get(consumers, i++);
         cleared += member->drained;
         if (!one) continue;
-        (void)draining_add(one, member, slots, count);
-        json_object_set_new(one, "keyHashRangeArrays", ranges_json(keys, member));
+        draining_add(one, member, slots, count);
+        ranges_add(one, keys, member);
+        one = one->next;
     }
-    field_int(out, "drainingHashesCount", count);
-    field_int(out, "drainingHashesClearedTotal", cleared);
-    field_int(out, "drainingHashesUnackedMessages", unacked);
+    stats_count(out, "drainingHashesCount", count);
+    stats_count(out, "drainingHashesClearedTotal", cleared);
+    stats_count(out, "drainingHashesUnackedMessages", unacked);
     rt_free(slots);
 }

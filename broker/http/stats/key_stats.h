@@ -3,12 +3,12 @@
 #ifndef GEMINGA_BROKER_HTTP_STATS_KEY_STATS_H
 #define GEMINGA_BROKER_HTTP_STATS_KEY_STATS_H
 
-#include <jansson.h>
-
+#include "broker/http/stats/stats_tree.h"
 #include "broker/topic/topic.h"
 
 // Adds them to the statistics of the subscription and to those of its consumers. `consumers` has
 // one object for each consumer, in their order, or none.
-void key_stats_add(json_t *out, json_t *consumers, const struct broker_subscription *subscription);
+void key_stats_add(struct stats_value *out, const struct stats_value *consumers,
+                   const struct broker_subscription *subscription);
 
 #endif

@@ -1,5 +1,6 @@
 // Statistics of topics, and how they are stored.
 #include "broker/http/call/fields.h"
+#include "broker/http/stats/stats_merge.h"
 #include "broker/http/stats/topic_ledgers.h"
 #include "broker/http/stats/topic_stats.h"
 #include "broker/http/stats/why_blocked.h"
@@ -7,10 +8,10 @@
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/search.h"
 #include "runtime/json/size.h"
+#include "runtime/random.h"
 
 static struct topic_stats_options options_of(struct admin_call *call) {
     return (struct topic_stats_options){
-        .arena = call->arena,
         .broker = admin_broker_id(call->admin),
         .without_publishers = admin_query_is_true(call, "excludePublishers", false),
         .without_consumers = admin_query_is_true(call, "excludeConsumers", false),
@@ -76,11 +77,16 @@ static bool stats_are_too_large(const struct broker_topic *topic,
 
 struct stats_call {
     struct topic_call topic;
+    struct topic_stats_options options;
+    bool wants_ages, wants_parts;
     struct broker_search search;
-    json_t *stats;  // statistics of the current topic
-    json_t *names;  // names of its subscriptions that are left to do
+    struct stats_value *stats;         // statistics of the current topic
+    struct stats_value *subscription;  // the next one among them whose age is missing
+    const char *oldest;                // the subscription with `earliest_ms`
     uint64_t earliest_ms;
-    void (*done)(struct topic_call *self, json_t *stats);
+    topic_step *done;
+    struct stats_sum *sum;      // of the partitions so far
+    struct stats_value *parts;  // their printed statistics, with `wants_parts`
 };
 
 static struct stats_call *stats_of(struct topic_call *self) {
@@ -91,28 +97,23 @@ static void ages_next(struct stats_call *own);
 
 static void ages_end(struct stats_call *own) {
     uint64_t now_ms = broker_stats_now_ms(own->topic.topic->topics), earliest = own->earliest_ms;
-    json_decref(own->names);
     if (earliest) {
-        field_int(own->stats, "earliestMsgPublishTimeInBacklogs", earliest);
-        field_int(own->stats, "oldestBacklogMessageAgeSeconds",
-                  now_ms > earliest ? (now_ms - earliest) / 1000 : 0);
+        stats_text(own->stats, "oldestBacklogMessageSubscriptionName", rt_bytes_of(own->oldest));
+        stats_count_set(own->stats, "earliestMsgPublishTimeInBacklogs", earliest);
+        stats_count_set(own->stats, "oldestBacklogMessageAgeSeconds",
+                        now_ms > earliest ? (now_ms - earliest) / 1000 : 0);
     }
-    own->done(&own->topic, own->stats);
+    own->done(&own->topic);
 }
 
-// Of the last subscription in `names`, which is removed. 0: not known.
+// Sets the age of `subscription`, and goes on to the next one. 0: not known.
 static void age_note(struct stats_call *own, uint64_t time_ms) {
-    size_t last = json_array_size(own->names) - 1;
-    const char *name = json_string_value(json_array_get(own->names, last));
-    json_t *subscriptions = json_object_get(own->stats, "subscriptions");
-    if (time_ms) {
-        field_int(json_object_get(subscriptions, name), "earliestMsgPublishTimeInBacklog", time_ms);
-        if (!own->earliest_ms || time_ms < own->earliest_ms) {
-            own->earliest_ms = time_ms;
-            field_text(own->stats, "oldestBacklogMessageSubscriptionName", rt_bytes_of(name));
-        }
+    if (time_ms) stats_count_set(own->subscription, "earliestMsgPublishTimeInBacklog", time_ms);
+    if (time_ms && (!own->earliest_ms || time_ms <= own->earliest_ms)) {
+        own->earliest_ms = time_ms;
+        own->oldest = own->subscription->key;
     }
-    json_array_remove(own->names, last);
+    own->subscription = own->subscription->next;
 }
 
 static void on_age(struct broker_search *search) {
@@ -125,12 +126,11 @@ static void ages_next(struct stats_call *own) {
     struct broker_topic *topic = own->topic.topic;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     const bool is_precise = admin_query_is_true(&own->topic.call, "getPreciseBacklog", false);
-    for (size_t left = json_array_size(own->names); left; left--) {
-        const char *name = json_string_value(json_array_get(own->names, left - 1));
+    while (own->subscription) {
         const struct broker_subscription *subscription =
-            broker_topic_subscription(topic, rt_bytes_of(name));
+            broker_topic_subscription(topic, rt_bytes_of(own->subscription->key));
         const struct broker_acks *acks =
-            subscription ? broker_subscription_acks(subscription) : NULL;
+            subscription && subscription->cursor ? broker_subscription_acks(subscription) : NULL;
         uint64_t ordinal = acks ? broker_acks_next_open(acks, acks->done + 1) : last + 1;
         if (ordinal <= last && (is_precise || !managed_ledger_reads_tiered(topic->log, ordinal)))
             return broker_search_entry(topic, &own->search, ordinal, on_age);
@@ -139,42 +139,50 @@ static void ages_next(struct stats_call *own) {
     ages_end(own);
 }
 
-static void stats_gather(struct topic_call *self,
-                         void (*done)(struct topic_call *self, json_t *stats)) {
-    const struct topic_stats_options options = options_of(&self->call);
+static void stats_query_read(struct admin_call *call) {
+    struct stats_call *own = stats_of(topic_call_of(call));
+    own->options = options_of(call);
+    own->wants_ages = admin_query_is_true(call, "getEarliestTimeInBacklog", false);
+    own->wants_parts = admin_query_is_true(call, "perPartition", true);
+}
+
+static bool is_visible(void *context, const char *subscription) {
+    const struct topic_call *self = context;
+    return admin_sees_subscription(&self->call, &self->topic->name, rt_bytes_of(subscription));
+}
+
+// Sets `stats`, then continues with `done`.
+static void stats_gather(struct topic_call *self, topic_step *done) {
     struct stats_call *own = stats_of(self);
-    const struct broker_subscription *item = self->topic->subscriptions;
-    if (!admin_is_superuser(&self->call) && stats_are_too_large(self->topic, &options))
+    own->options.arena = self->call.arena;
+    if (!admin_is_superuser(&self->call) && stats_are_too_large(self->topic, &own->options))
         return topic_refuse(self, 412,
                             "The statistics have more than %d values: ask with "
                             "excludeConsumers=true and excludePublishers=true, or as a superuser",
                             RT_JSON_VALUES_MAX);
-    json_t *stats = visible_part(self, topic_stats_json(self->topic, &options), "subscriptions");
-    if (!self->topic->name.is_persistent ||
-        !admin_query_is_true(&self->call, "getEarliestTimeInBacklog", false))
-        return done(self, stats);
-    own->stats = stats;
+    own->stats = topic_stats_build(self->topic, &own->options);
+    struct stats_value *subscriptions = stats_find(own->stats, "subscriptions");
+    stats_filter(subscriptions, is_visible, self);
+    if (!self->topic->name.is_persistent || !own->wants_ages) return done(self);
     own->done = done;
-    own->names = json_array();
-    own->earliest_ms = 0;
-    for (; item; item = item->hh.next) {
-        if (item->cursor && json_object_get(json_object_get(stats, "subscriptions"), item->name))
-            json_array_append_new(own->names, json_string(item->name));
-    }
+    own->subscription = subscriptions->first;
     ages_next(own);
 }
 
-static void stats_take(struct topic_call *self, json_t *stats) {
-    self->call.result = stats;
-    topic_next(self);
+static void stats_reply(struct topic_call *self) {
+    struct rt_buf text = {0};
+    stats_print(stats_of(self)->stats, &text);
+    admin_reply(&self->call, 200, "application/json", rt_buf_bytes(&text));
+    rt_buf_fini(&text);
 }
 
 static void each_stats(struct topic_call *self) {
-    stats_gather(self, stats_take);
+    stats_gather(self, topic_next);
 }
 
 static void get_stats(struct admin_call *call) {
-    topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_stats, topic_reply_result);
+    stats_query_read(call);
+    topic_run(call, TOPIC_ITSELF | TOPIC_NON_PERSISTENT, each_stats, stats_reply);
 }
 
 static void internals_take(struct topic_call *self, json_t *internals) {
@@ -204,34 +212,44 @@ static void get_info(struct admin_call *call) {
 
 // PARTITIONED TOPICS: the record, the sum over all partitions, and each partition
 
-static void each_part(struct topic_call *self, json_t *part) {
-    json_t *parts = json_object_get(self->call.result, "partitions");
-    json_object_set_new(parts, self->topic->full, part);
-    topic_next(self);
+static void part_add(struct topic_call *self, const struct stats_value *part) {
+    const struct stats_call *own = stats_of(self);
+    struct rt_arena *arena = self->call.arena;
+    struct rt_buf text = {0};
+    stats_sum_add(own->sum, part);
+    if (!own->wants_parts) return;
+    stats_print(part, &text);
+    stats_add_named(own->parts, rt_arena_text(arena, self->next.full), STATS_PRINTED)->text =
+        rt_arena_copy(arena, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
 }
 
-static void part_merge(struct topic_call *self, json_t *answer) {
-    const char *name = rt_arena_text(self->call.arena, self->next.full);
-    json_object_set(json_object_get(self->call.result, "partitions"), name, answer);
-}
-
-static void each_part_stats(struct topic_call *self) {
-    stats_gather(self, each_part);
-}
-
-static void each_part_internals(struct topic_call *self) {
-    each_part(self, internals_of(self));
+static void part_collect(struct topic_call *self, struct topic_call *branch) {
+    if (stats_of(branch)->stats) return part_add(self, stats_of(branch)->stats);
+    if (!json_is_object(branch->call.result)) return;
+    struct stats_value *forwarded = stats_new(branch->call.arena);
+    stats_import_members(forwarded, branch->call.result);
+    part_add(self, forwarded);
 }
 
 static void parts_reply(struct topic_call *self) {
-    json_t *parts = json_object_get(self->call.result, "partitions"), *part;
-    const char *name;
-    json_t *all = json_object();
-    json_object_foreach(parts, name, part) topic_stats_merge(all, part);
-    json_object_update_missing(self->call.result, all);
-    json_decref(all);
-    if (!admin_query_is_true(&self->call, "perPartition", true)) json_object_clear(parts);
-    topic_reply_result(self);
+    struct stats_call *own = stats_of(self);
+    const struct stats_value *sums = stats_sum_finish(own->sum);
+    own->stats = stats_new(self->call.arena);
+    stats_import(own->stats, "metadata",
+                 json_incref(json_object_get(self->call.result, "metadata")));
+    stats_join(stats_add(own->stats, "partitions", STATS_OBJECT), own->parts);
+    stats_join(own->stats, sums);
+    stats_reply(self);
+}
+
+static void each_part_internals(struct topic_call *self) {
+    topic_next_with(self, internals_of(self));
+}
+
+static void internals_merge(struct topic_call *self, json_t *answer) {
+    const char *name = rt_arena_text(self->call.arena, self->next.full);
+    json_object_set(json_object_get(self->call.result, "partitions"), name, answer);
 }
 
 static void parts_begin(struct admin_call *call, rt_err err, topic_step *each, topic_step *last) {
@@ -251,15 +269,20 @@ static void parts_begin(struct admin_call *call, rt_err err, topic_step *each, t
     json_object_del(record, BROKER_PARTITIONS_PREPARED);
     self->call.result = json_pack("{s:o, s:{}}", "metadata", record, "partitions");
     self->scope = TOPIC_NON_PERSISTENT;
-    self->merge = part_merge;
     topic_run_partitions(self, each, last);
 }
 
 static void stats_begin(struct admin_call *call, rt_err err) {
-    parts_begin(call, err, each_part_stats, parts_reply);
+    struct stats_call *own = stats_of(topic_call_of(call));
+    stats_query_read(call);
+    own->sum = stats_sum_new(call->arena, rt_random_u64(rt_loop_random(call->site->topics->loop)));
+    own->parts = stats_new(call->arena);
+    own->topic.collect = part_collect;
+    parts_begin(call, err, each_stats, parts_reply);
 }
 
 static void internals_begin(struct admin_call *call, rt_err err) {
+    topic_call_of(call)->merge = internals_merge;
     parts_begin(call, err, each_part_internals, topic_reply_result);
 }
 

@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "broker/http/stats/stats_tree.h"
 #include "broker/topic/topic.h"
 
 struct topic_stats_options {
@@ -11,16 +12,13 @@ struct topic_stats_options {
     const char *broker;  // id of this broker
     bool without_publishers, without_consumers, without_sizes;
 };
-json_t *topic_stats_json(const struct broker_topic *topic,
-                         const struct topic_stats_options *options);
+// The result is in the arena of the options, and may outlive the topic.
+struct stats_value *topic_stats_build(const struct broker_topic *topic,
+                                      const struct topic_stats_options *options);
 
 // Returns the number of entries in the backlog that are delayed and not due yet.
 uint64_t topic_stats_delayed(const struct broker_subscription *subscription);
 uint64_t topic_stats_offloaded(const struct broker_topic *topic);  // bytes
-
-// Adds the statistics of one partition to those of others. Numbers are summed, of timestamps the
-// latest is kept, and producers or consumers with the same name are merged.
-void topic_stats_merge(json_t *into, const json_t *from);
 
 // Internal statistics of the managed ledger and its cursors.
 json_t *topic_internals_json(const struct broker_topic *topic, struct rt_arena *arena);

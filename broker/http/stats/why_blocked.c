@@ -368,16 +368,11 @@ static void each_why(struct topic_call *topic) {
     // A Kafka group has a subscription only on the partitions for which it has committed.
     if (!subscription && topic->topic->state == BROKER_TOPIC_READY) {
         json_t *own = uncommitted_reasons_of(topic);
-        const bool goes_on = own || topic->partitions;
-        if (own) reasons_merge(topic, own);
-        json_decref(own);
-        if (goes_on) return topic_next(topic);
+        if (own) return topic_next_with(topic, own);
+        if (topic->partitions) return topic_next(topic);
     }
     if (!subscription) subscription = topic_subscription(topic);
     if (!subscription) return;
-    json_t *reasons = reasons_of(subscription);
-    reasons_merge(topic, reasons);
-    json_decref(reasons);
     if (broker_audience_of(subscription) == BROKER_AUDIENCE_AMQP_QUEUE) {
         struct rt_buf name = {0};
         broker_audience_name(subscription, &name);
@@ -385,7 +380,13 @@ static void each_why(struct topic_call *topic) {
         self->listener = &amqp;
         rt_buf_fini(&name);
     }
-    topic_next(topic);
+    topic_next_with(topic, reasons_of(subscription));
+}
+
+static void listener_collect(struct topic_call *topic, struct topic_call *branch) {
+    if (!self_of(branch)->listener) return;
+    self_of(topic)->listener = self_of(branch)->listener;
+    self_of(topic)->name = rt_arena_optional_text(topic->call.arena, self_of(branch)->name);
 }
 
 static void reasons_reply(struct topic_call *topic) {
@@ -402,6 +403,7 @@ static void reasons_reply(struct topic_call *topic) {
 
 void admin_why_blocked(struct admin_call *call) {
     topic_call_of(call)->merge = reasons_merge;
+    topic_call_of(call)->collect = listener_collect;
     topic_call_of(call)->peer_query = "consumers=false";  // this broker asks once for all
     topic_run(call, TOPIC_EVERY, each_why, reasons_reply);
 }

@@ -240,7 +240,7 @@ static void get_count(struct admin_call *call) {
     own->visit = count_visit;
     own->finish = count_finish;
     own->topic.merge = count_merge;
-    topic_run(call, TOPIC_EVERY, each_from_front, count_reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_from_front, count_reply);
 }
 
 // SKIPPING MESSAGES. Pulsar's `skip` counts entries.

@@ -54,10 +54,8 @@ static void each_locate(struct topic_call *self) {
     field_text(location, "subscription", queue_dead_letters_holder(self->topic));
     if (objection) field_text(location, "settingIgnoredBecause", rt_bytes_of(objection));
     if (!subscription) field_bool(location, "subscriptionMissing", true);
-    location_merge(self, location);
-    json_decref(location);
     rt_buf_fini(&name);
-    topic_next(self);
+    topic_next_with(self, location);
 }
 
 static void location_reply(struct topic_call *self) {
@@ -248,7 +246,7 @@ static void get_letters(struct admin_call *call) {
     if (!query_read(own) || !admin_rules_are_known(call, own->letters.origin)) return;
     if (own->letters.origin.size && admin_is_denied(call, BROKER_CONSUME, own->letters.origin))
         return admin_refuse(call, 401, "A rule denies the topic that these dead letters came from");
-    topic_run(call, TOPIC_EVERY, each_walk, list_reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, list_reply);
 }
 
 // SENDING BACK. The mover writes with the broker's rights, so the client needs its own for the
@@ -272,13 +270,14 @@ static void on_origin_read(struct admin_call *call, rt_err err) {
         !broker_partitions_are_current(broker_service_records(call->site->service)))
         err = RT_ETIMEDOUT;
     if (topic_partitions_take(call, err, &own_of(topic_call_of(call))->letters.partitions))
-        topic_run(call, TOPIC_EVERY, each_walk, sent_reply);
+        topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, sent_reply);
 }
 
 static void origin_read(struct admin_call *call) {
     const struct broker_name *origin = &own_of(topic_call_of(call))->origin;
     struct rt_buf path = {0};
-    if (origin->partition >= 0) return topic_run(call, TOPIC_EVERY, each_walk, sent_reply);
+    if (origin->partition >= 0)
+        return topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, sent_reply);
     broker_partitions_path(origin, &path);
     const char *text = rt_arena_text(call->arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);

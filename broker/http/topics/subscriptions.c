@@ -40,14 +40,14 @@ static void change_reply(struct topic_call *self) {
 
 static void each_list(struct topic_call *self) {
     const struct broker_subscription *item = self->topic->subscriptions;
-    if (!self->call.result) self->call.result = json_object();
+    json_t *names = json_array();
     for (; item; item = item->hh.next) {
         // As in Pulsar, the compaction subscription is hidden only in the list of a partitioned
         // topic.
         if (!self->partitions || !item->is_system)
-            json_object_set_new(self->call.result, item->name, json_null());
+            json_array_append_new(names, json_string(item->name));
     }
-    topic_next(self);
+    topic_next_with(self, names);
 }
 
 static void names_merge(struct topic_call *self, json_t *answer) {
@@ -134,13 +134,16 @@ static void properties_set(struct topic_call *self, struct broker_subscription *
     if (admin_query_is_true(call, "replicated", false)) broker_subscription_replicate(subscription);
 }
 
+static void made_next(struct topic_call *self) {
+    topic_next_with(self, NULL);
+}
+
 static void on_made(struct broker_wait *wait, rt_err err) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, wait);
     if (err) return topic_refuse(self, 500, "Failed to create the subscription: %s", wait->why);
-    own_of(self)->has_made = true;
-    if (!wait->subscription || !wait->subscription->cursor) return topic_next(self);
+    if (!wait->subscription || !wait->subscription->cursor) return made_next(self);
     properties_set(self, wait->subscription);
-    topic_cursor_store(self, wait->subscription, topic_next);
+    topic_cursor_store(self, wait->subscription, made_next);
 }
 
 static void each_make(struct topic_call *self) {
@@ -151,11 +154,9 @@ static void each_make(struct topic_call *self) {
     struct broker_subscription *found = broker_topic_subscription(self->topic, name);
     if (found && found->cursor && admin_query_is_true(&self->call, "newPartition", false)) {
         // Unlike a call that sets the properties, this counts as no change by a user.
-        if (admin_is_superuser(&self->call) && !broker_label_is_own(name)) {
-            properties_set(self, found);
-            own_of(self)->has_made = true;
-        }
-        return topic_cursor_store(self, found, topic_next);
+        const bool changes = admin_is_superuser(&self->call) && !broker_label_is_own(name);
+        if (changes) properties_set(self, found);
+        return topic_cursor_store(self, found, changes ? made_next : topic_next);
     }
     if (found) return topic_next(self);
     // A broker that adds partitions copies the holds of the first one.
@@ -224,6 +225,11 @@ static void removed_merge(struct topic_call *self, json_t *answer) {
     own_of(self)->has_removed = true;
 }
 
+static void removed_collect(struct topic_call *self, struct topic_call *branch) {
+    own_of(self)->has_removed |= own_of(branch)->has_removed;
+    own_of(self)->has_missed |= own_of(branch)->has_missed;
+}
+
 static void removed(struct topic_call *self) {
     const struct rt_bytes name = admin_subscription(&self->call), topic = self->name.full;
     if (own_of(self)->has_removed || !own_of(self)->has_missed) return change_reply(self);
@@ -233,6 +239,7 @@ static void removed(struct topic_call *self) {
 
 static void delete_subscription(struct admin_call *call) {
     topic_call_of(call)->merge = removed_merge;
+    topic_call_of(call)->collect = removed_collect;
     topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, removed);
 }
 
@@ -266,11 +273,11 @@ static void each_get_properties(struct topic_call *self) {
     if (!subscription) return;
     const struct proto_ml_property *pairs =
         subscription->cursor ? managed_cursor_properties(subscription->cursor, &count) : NULL;
-    if (!self->call.result) self->call.result = json_object();
+    json_t *properties = json_object();
     for (size_t i = 0; i < count; i++)
-        json_object_set_new(self->call.result, rt_arena_text(self->call.arena, pairs[i].key),
+        json_object_set_new(properties, rt_arena_text(self->call.arena, pairs[i].key),
                             json_stringn((const char *)pairs[i].value.data, pairs[i].value.size));
-    topic_next(self);
+    topic_next_with(self, properties);
 }
 
 static void properties_merge(struct topic_call *self, json_t *answer) {
@@ -304,10 +311,7 @@ static bool is_replicated(const struct broker_subscription *subscription) {
 static void each_get_replicated(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
-    if (!self->call.result) self->call.result = json_object();
-    json_object_set_new(self->call.result, self->topic->full,
-                        json_boolean(is_replicated(subscription)));
-    topic_next(self);
+    topic_next_with(self, json_pack("{s:b}", self->topic->full, is_replicated(subscription)));
 }
 
 static void get_replicated(struct admin_call *call) {

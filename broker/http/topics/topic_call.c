@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/http/topics/manage_call.h"
+#include "broker/http/topics/topic_branches.h"
 #include "broker/names/internal_clients.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/storage/log/managed_proof.h"
@@ -66,7 +67,7 @@ bool topic_may_move(struct topic_call *self, const struct broker_subscription *s
     return !why;
 }
 
-// RUNNING ON ONE TOPIC AFTER THE OTHER
+// RUNNING ON A TOPIC
 
 static void topic_release(struct topic_call *self) {
     struct broker_topic *topic = self->topic;
@@ -102,6 +103,7 @@ static void on_skipped(struct rt_task *task) {
 }
 
 static void topic_skip(struct topic_call *self) {
+    if (self->branch) return topic_next(self);
     self->at++;
     rt_task_init(&self->call.travel, on_skipped, "admin.topic_skip");
     rt_defer(self->call.site->topics->loop, &self->call.travel);
@@ -256,11 +258,10 @@ static void on_forwarded(struct admin_forward *forward) {
     bool is_skipped =
         broker_peer_lacks_subject(&forward->peer) || is_needless(self, &forward->peer);
     if (!admin_forward_is_ok(forward) && !is_skipped) return admin_forward_refuse(forward);
+    if (is_skipped) return topic_next(self);
     RT_IGNORE(
         rt_json_parse(forward->peer.body, &answer, NULL));  // an invalid answer counts as none
-    if (self->merge && !is_skipped) self->merge(self, answer);
-    json_decref(answer);
-    topic_next(self);
+    topic_next_with(self, answer);
 }
 
 static const char *partition_target(struct topic_call *self, uint32_t partition, const char *rest) {
@@ -312,8 +313,18 @@ static void load(struct topic_call *self) {
 
 void topic_next(struct topic_call *self) {
     topic_release(self);
+    if (self->branch) return admin_reply_empty(&self->call);
     self->at++;
     load(self);
+}
+
+void topic_next_with(struct topic_call *self, json_t *answer) {
+    if (self->branch)
+        self->call.result = answer ? json_incref(answer) : json_null();
+    else if (self->merge)
+        self->merge(self, answer);
+    json_decref(answer);
+    topic_next(self);
 }
 
 static void on_ended(struct broker_ending *ending, rt_err err) {
@@ -367,20 +378,26 @@ void topic_end(struct topic_call *self, bool deletes) {
 
 // STARTING
 
+static void branches_run(struct admin_call *call) {
+    topic_branches_run(topic_call_of(call), load, all_done);
+}
+
 void topic_run_partitions(struct topic_call *self, topic_step *each, topic_step *last) {
     self->each = each;
     self->last = last;
     self->at = 0;
     if (!self->name.is_persistent && !(self->scope & TOPIC_NON_PERSISTENT))
         return topic_refuse(self, 405, "This is not allowed on a non-persistent topic");
-    load(self);
+    if (!self->partitions || (self->scope & TOPIC_IN_TURN)) return load(self);
+    admin_visit(&self->call, 0, branches_run);
 }
 
 void topic_run_names(struct topic_call *self, const struct broker_name *names, uint32_t count,
                      topic_step *each, topic_step *last) {
     self->names = names;
     self->partitions = count;
-    self->scope = TOPIC_NON_PERSISTENT;
+    // After topic_delete_many, the order of the remaining topics matters.
+    self->scope = TOPIC_NON_PERSISTENT | (self->deletes ? TOPIC_IN_TURN : 0);
     topic_run_partitions(self, each, last);
 }
 

@@ -25,13 +25,16 @@ typedef void topic_step(struct topic_call *self);
 typedef void topic_merge(struct topic_call *self, json_t *answer);
 
 enum topic_scope {
-    TOPIC_ITSELF = 0,  // exactly the topic with this name, without a look at partitions
-    TOPIC_ONE = 1,     // refuses partitioned topics
-    TOPIC_EVERY = 2,   // all existing partitions of a partitioned topic, one after the other
+    TOPIC_ITSELF = 0,          // exactly the topic with this name, without a look at partitions
+    TOPIC_ONE = 1,             // refuses partitioned topics
+    TOPIC_EVERY = 2,           // all existing partitions of a partitioned topic
     TOPIC_NON_PERSISTENT = 4,  // flag: allows non-persistent topics, too
     // Flag for answers that say which messages exist: refuses with 503 if another broker has opened
     // the log. A broker whose metadata session has expired notices that only a little later.
-    TOPIC_CURRENT = 8
+    TOPIC_CURRENT = 8,
+    // Flag for calls whose work on a partition depends on the earlier ones, as with a shared limit.
+    // `each` then runs in the call itself, for one partition after the other.
+    TOPIC_IN_TURN = 16
 };
 
 struct topic_call {
@@ -42,8 +45,11 @@ struct topic_call {
     bool deletes;                // the call deletes the topics that it loads
     struct broker_topic *topic;  // the current topic; it stays open while `each` runs
     uint32_t at;                 // number of the current topic
-    // Handles the answer of another broker about a partition; NULL: it is ignored.
+    // Adds the answer about the topic `at`, of topic_next_with or of another broker, to the result
+    // of the call. NULL: answers are ignored.
     topic_merge *merge;
+    // Takes other results from the branch for the topic `at`, after `merge`. May be NULL.
+    void (*collect)(struct topic_call *self, struct topic_call *branch);
     // Another broker's 409 with this text means that its partition needs no change; NULL: none
     // does.
     const char *needless;
@@ -55,6 +61,8 @@ struct topic_call {
     bool is_first;
     int32_t log_version;  // TOPIC_CURRENT: of the next topic's stored record; -1: it has none
     const bool *is_done;  // topics that are already done; NULL: none
+    struct broker_branch *branch;  // NULL: this is the call itself
+    struct topic_branching *branching;
     struct bulk_end bulk;
     const struct broker_name *names;
     struct broker_name next;  // name of the topic to be loaded next
@@ -71,10 +79,15 @@ static inline struct topic_call *topic_call_of(struct admin_call *call) {
 }
 
 // Runs `each` for every topic of the scope, on the loop of that topic. `each` ends with one of the
-// next four functions, at once or later. After the last topic `last` runs and has to answer; NULL:
+// next five functions, at once or later. After the last topic `last` runs and has to answer; NULL:
 // answers 204.
+//
+// Partitions run side by side. So `each` gets a branch: a copy of the call and of the handler's
+// struct, with an arena of its own. What it changes there is lost, unless it passes it to
+// topic_next_with or `collect` takes it. `merge` and `collect` run in the order of the partitions.
 void topic_run(struct admin_call *call, unsigned scope, topic_step *each, topic_step *last);
 void topic_next(struct topic_call *self);
+void topic_next_with(struct topic_call *self, json_t *answer);  // takes ownership of `answer`
 // Closes or deletes the topic, then continues.
 void topic_end(struct topic_call *self, bool deletes);
 // Deletes a subscription without consumers, then continues.

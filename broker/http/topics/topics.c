@@ -116,14 +116,11 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     if (err) return topic_refuse(self, 500, "Failed to terminate the topic: %s", rt_err_text(err));
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     json_t *id = topic_id_json(self, broker_ledger_list_end(spans));
-    const char *number = rt_arena_print(self->call.arena, "%u", self->at);
     broker_topic_terminated(topic);
     // The last ledger is closed now, and may be due for tiered storage.
     if (topic->state == BROKER_TOPIC_READY) broker_topic_parts_configure(topic);
-    if (self->partitions)
-        json_object_set_new(self->call.result, number, id);
-    else
-        self->call.result = id;
+    if (self->partitions) return topic_next_with(self, id);
+    self->call.result = id;
     topic_next(self);
 }
 
@@ -139,7 +136,6 @@ static void each_terminate(struct topic_call *self) {
         return topic_refuse(self, 405, "A topic of delayed messages cannot be terminated");
     if (managed_ledger_is_shadow(self->topic->log))
         return topic_refuse(self, 405, "Terminate is not allowed on shadow topic.");
-    if (self->partitions && !self->call.result) self->call.result = json_object();
     managed_ledger_terminate(self->topic->log, &own->op, on_terminated);
 }
 

@@ -470,7 +470,7 @@ static void get_trace(struct admin_call *call) {
         !number_read(call, "scan", 1, SCAN_DEFAULT, &own->scan_max))
         return;
     own->topic.merge = answer_merge;
-    topic_run(call, TOPIC_EVERY | TOPIC_CURRENT, each_trace, reply);
+    topic_run(call, TOPIC_EVERY | TOPIC_CURRENT | TOPIC_IN_TURN, each_trace, reply);
 }
 
 static const struct admin_route routes[] = {

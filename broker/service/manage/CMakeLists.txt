@@ -1,6 +1,7 @@
 # Listing, creating, configuring and deleting topics.
 gem_library(gem_broker_manage
     SOURCES
+        branches.c
         bulk_end.c
         creation.c
         deletion.c

@@ -217,7 +217,8 @@ static void on_own_deleted(struct bulk_end *bulk) {
                                          .elsewhere = remote_partition_delete,
                                          .last = record_delete,
                                          .is_done = bulk->is_done,
-                                         .deletes = true};
+                                         .deletes = true,
+                                         .is_side_by_side = true};
     if (bulk->err == RT_ECANCELED) return broker_steps_refuse_err(&job->steps, bulk->err, NULL);
     if (bulk->has_replicated) return refuse_replicated(job);
     if (bulk->err == RT_EEXIST) return refuse_source(job, job->full);

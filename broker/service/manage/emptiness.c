@@ -47,7 +47,8 @@ static void owner_ask(struct manage_job *job) {
 }
 
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next) {
-    const struct topic_walk_plan plan = {.each = own_look, .elsewhere = owner_ask, .last = next};
+    const struct topic_walk_plan plan = {
+        .each = own_look, .elsewhere = owner_ask, .last = next, .is_side_by_side = true};
     topic_walk_start(job, &plan);
 }
 

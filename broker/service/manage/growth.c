@@ -263,9 +263,17 @@ static void remote_partition_visit(struct manage_job *job) {
 static void count_write(struct manage_job *job);
 static void on_first_partition(struct manage_job *job);
 
+// See on_remote_subscribed.
+static void prepared_collect(struct manage_job *job, struct manage_job *copy) {
+    if (!growth_of(copy)->prepared.size) growth_of(job)->prepared.size = 0;
+}
+
 static void partitions_walk(struct manage_job *job, manage_fn *last) {
-    const struct topic_walk_plan plan = {
-        .each = local_partition_visit, .elsewhere = remote_partition_visit, .last = last};
+    const struct topic_walk_plan plan = {.each = local_partition_visit,
+                                         .elsewhere = remote_partition_visit,
+                                         .last = last,
+                                         .is_side_by_side = true,
+                                         .collect = prepared_collect};
     json_decref(job->scratch);
     job->scratch = json_array();
     topic_walk_start(job, &plan);
@@ -379,8 +387,8 @@ static bool is_surplus(const struct manage_job *job) {
     if (!job->request->is_local) return false;
     rt_list_each (node, &job->management->jobs) {
         struct manage_job *other = rt_container_of(node, struct manage_job, link);
-        count += other->request->action == BROKER_MANAGE_GROW && growth_of(other)->is_adding &&
-                 rt_bytes_equal(other->name.full, job->name.full);
+        count += !other->branch && other->request->action == BROKER_MANAGE_GROW &&
+                 growth_of(other)->is_adding && rt_bytes_equal(other->name.full, job->name.full);
     }
     return count >= GROWTHS_MAX;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/config/log_configs.h"
+#include "broker/service/manage/branches.h"
 #include "broker/service/manage/notes.h"
 
 // OTHER LOOPS
@@ -76,11 +77,17 @@ static void change_note(struct manage_job *job) {
     if (deletes) broker_topic_note(job->service, &job->name, &all, false);
 }
 
+static void branch_end(struct manage_job *job) {
+    rt_list_remove(&job->link);
+    broker_branch_end(job->branch, job->result->error);
+}
+
 static void job_end(struct manage_job *job) {
     struct broker_management *management = job->management;
     struct rt_loop *loop = job->service->loop;
     manage_fn *undo = job->result->error ? job->undo : NULL;
     assert(!job->steps.is_running && !job->is_asking_peer);
+    if (job->branch) return manage_yield(job, branch_end);
     job->undo = NULL;
     if (undo) return undo(job);
     change_note(job);

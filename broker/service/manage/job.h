@@ -36,6 +36,7 @@ struct manage_job {
     const char *role, *proxy;  // of the caller; NULL: none
     struct broker_role_lists lists;
     bool is_superuser;
+    size_t size;  // of the struct that embeds the job
 
     struct broker_name name;  // for an action on a namespace, only `is_persistent` is set
     const char *full, *tenant, *space, *domain;  // its parts as texts
@@ -52,6 +53,7 @@ struct manage_job {
     struct remote_partitions *remote_partitions;
     struct stored_policies *stored_policies;
     struct topic_walk *walk;
+    struct broker_branch *branch;  // NULL: the job is no copy that handles one partition of a walk
     struct broker_name source;  // of shadow_source_check
     json_t *shadow_properties;  // borrowed while the permission for `source` is checked
     bool deletes_in_sharers;    // the clusters with this configuration store delete partitions, too

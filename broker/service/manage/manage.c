@@ -67,7 +67,7 @@ static bool has_too_many(const struct manage_job *job) {
     size_t all = 0, own = 0;
     rt_list_each (node, &job->management->jobs) {
         const struct manage_job *other = rt_container_of(node, struct manage_job, link);
-        if (other->is_superuser) continue;
+        if (other->is_superuser || other->branch) continue;
         all++;
         own += has_same_role(job, other);
     }
@@ -199,8 +199,10 @@ void broker_manage_start(struct broker_manage_request *request,
                          const struct broker_principal *principal) {
     struct broker_service *caller = principal->service;
     size_t size = action_of(request)->operation->job_size;
-    struct manage_job *job = rt_arena_zero(&request->arena, 1, size ? size : sizeof(*job));
+    if (!size) size = sizeof(struct manage_job);
+    struct manage_job *job = rt_arena_zero(&request->arena, 1, size);
     assert(request->done && !request->result.error);
+    job->size = size;
     job->request = request;
     job->result = &request->result;
     job->arena = &request->arena;

@@ -34,6 +34,7 @@ struct broker_management {
     rt_err (*withdraw)(struct broker_service *service, const struct broker_withdrawal *withdrawal);
 
     struct rt_list jobs;     // private from here
+    size_t branch_count;     // of all requests (branches.h)
     struct rt_task *closed;  // is deferred when the last job has ended
     struct rt_task jobs_ended, *source_closed;
 };

@@ -1,5 +1,6 @@
 #include "broker/service/manage/topic_walk.h"
 
+#include "broker/service/manage/branches.h"
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/owner.h"
 
@@ -9,6 +10,7 @@ struct topic_walk {
     struct broker_name name;  // of the current topic
     struct broker_wait wait;
     struct broker_ending ending;
+    struct broker_manage_result failure;  // of the first branch that has failed
 };
 
 static void owner_find(struct manage_job *job);
@@ -102,17 +104,84 @@ static void owner_find(struct manage_job *job) {
     manage_owner_find(job, &walk->name, false, loop_enter, walk->plan.elsewhere);
 }
 
-// Continues in a later turn, so that very many partitions neither fill the stack nor hold the loop.
-void topic_walk_next(struct manage_job *job) {
-    manage_release_topic(job);
-    job->at++;
-    manage_yield(job, owner_find);
-}
+// SIDE BY SIDE. A branch has its own copy of the request, whose result takes its refusal. It is in
+// the list of jobs, so a stopping broker cancels its steps.
 
-void topic_walk_start(struct manage_job *job, const struct topic_walk_plan *plan) {
+static void walk_new(struct manage_job *job, const struct topic_walk_plan *plan) {
     job->walk = rt_arena_zero(job->arena, 1, sizeof(*job->walk));
     job->walk->plan = *plan;
     job->walk->job = job;
+}
+
+static void branch_begin(struct broker_branch *branch) {
+    const struct manage_job *job = branch->origin;
+    struct manage_job *copy = branch->state;
+    copy->branch = branch;
+    copy->at = branch->at;
+    copy->arena = &branch->arena;
+    copy->steps = (struct broker_steps){.service = job->steps.service,
+                                        .arena = copy->arena,
+                                        .is_stopping = job->steps.is_stopping,
+                                        .refused = job->steps.refused};
+    copy->request = rt_arena_alloc(copy->arena, sizeof(*copy->request));
+    *copy->request = *job->request;
+    copy->request->arena = (struct rt_arena){0};
+    copy->result = &copy->request->result;
+    copy->result->value = NULL;
+    walk_new(copy, &job->walk->plan);
+    rt_list_push_back(&job->management->jobs, &copy->link);
+    owner_find(copy);
+}
+
+static void branch_take(struct broker_branch *branch) {
+    struct manage_job *job = branch->origin, *copy = branch->state;
+    struct topic_walk *walk = job->walk;
+    if (copy->result->error && !walk->failure.error) {
+        walk->failure = *copy->result;
+        walk->failure.why = rt_arena_optional_text(job->arena, copy->result->why);
+    }
+    if (walk->plan.collect) walk->plan.collect(job, copy);
+    rt_arena_fini(&copy->request->arena);
+}
+
+static void on_branches_done(void *origin) {
+    struct manage_job *job = origin;
+    const struct broker_manage_result *failure = &job->walk->failure;
+    job->at = job->partitions;
+    if (!failure->error) return job->walk->plan.last(job);
+    job->result->peer_status = failure->peer_status;
+    manage_refuse(job, failure->error, "%s", failure->why);
+}
+
+static void branches_run(struct manage_job *job) {
+    const struct broker_branches_plan plan = {.origin = job,
+                                              .size = job->size,
+                                              .first = job->at,
+                                              .end = job->partitions,
+                                              .is_done = job->walk->plan.is_done,
+                                              .begin = branch_begin,
+                                              .take = branch_take,
+                                              .done = on_branches_done};
+    broker_branches_run(job->service, &plan, job->arena);
+}
+
+static void next_begin(struct manage_job *job) {
+    if (!job->walk->plan.is_side_by_side || job->at >= job->partitions) return owner_find(job);
+    manage_visit_first(job, branches_run);
+}
+
+// STARTING AND CONTINUING
+
+// Continues in a later turn, so that very many partitions neither fill the stack nor hold the loop.
+void topic_walk_next(struct manage_job *job) {
+    manage_release_topic(job);
+    if (job->branch) return manage_finish(job);
+    job->at++;
+    manage_yield(job, next_begin);
+}
+
+void topic_walk_start(struct manage_job *job, const struct topic_walk_plan *plan) {
+    walk_new(job, plan);
     job->at = 0;
     owner_find(job);
 }

@@ -1,5 +1,5 @@
-// Takes a job to its topic, or to each of job->partitions one after the other, and loads it there.
-// Partitions that do not exist are skipped. Private to broker/service/manage.
+// Takes a job to its topic, or to each of job->partitions, and loads it there. Partitions that do
+// not exist are skipped. Private to broker/service/manage.
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_TOPIC_WALK_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_TOPIC_WALK_H
 
@@ -14,6 +14,11 @@ struct topic_walk_plan {
     const bool *is_done;  // partitions that are skipped; NULL: none
     bool creates;         // creates a missing topic, even if automatic creation is off
     bool deletes;         // `each` deletes the topics, so they load although they are being deleted
+    // After the first partition, the others run side by side (branches.h). `each` and `elsewhere`
+    // then get a copy of the job, and must not change what it shares with the job, such as
+    // `scratch`.
+    bool is_side_by_side;
+    void (*collect)(struct manage_job *job, struct manage_job *copy);  // takes results; may be NULL
 };
 void topic_walk_start(struct manage_job *job, const struct topic_walk_plan *plan);
 void topic_walk_next(struct manage_job *job);
