@@ -35,7 +35,21 @@ void rt_json_set_bool(json_t *object, const char *name, bool value) {
     json_object_set_new(object, name, json_boolean(value));
 }
 
+// Whether the text is ASCII that stands for itself in a JSON string.
+static bool is_plain(struct rt_bytes text) {
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t c = text.data[i];
+        if (c < ' ' || c > '~' || c == '"' || c == '\\') return false;
+    }
+    return true;
+}
+
 void rt_json_print_string(struct rt_bytes text, struct rt_buf *out) {
+    if (is_plain(text)) {
+        rt_buf_append(out, RT_BYTES_LITERAL("\""));
+        rt_buf_append(out, text);
+        return rt_buf_append(out, RT_BYTES_LITERAL("\""));
+    }
     json_t *string = rt_json_string(text);
     rt_json_print(string, out);
     json_decref(string);

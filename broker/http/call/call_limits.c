@@ -16,8 +16,10 @@ static bool has_same_role(const struct admin_call *a, const struct admin_call *b
 static bool has_too_many(const struct admin_call *call) {
     size_t all = 0, own = 0;
     rt_list_each (node, &call->admin->calls) {
+        const struct admin_call *other = rt_container_of(node, struct admin_call, link);
+        if (other->branch_answered) continue;  // a branch is a part of another call
         all++;
-        own += has_same_role(call, rt_container_of(node, struct admin_call, link));
+        own += has_same_role(call, other);
     }
     return all > CALLS_MAX || own > ROLE_CALLS_MAX;
 }

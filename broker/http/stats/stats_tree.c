@@ -4,16 +4,8 @@
 #include <string.h>
 
 #include "broker/http/call/fields.h"
-#include "runtime/json/json.h"
-
-// Whether the text is ASCII that stands for itself in a JSON string.
-static bool is_plain(struct rt_bytes text) {
-    for (size_t i = 0; i < text.size; i++) {
-        const uint8_t c = text.data[i];
-        if (c < ' ' || c > '~' || c == '"' || c == '\\') return false;
-    }
-    return true;
-}
+#include "runtime/json/write.h"
+#include "runtime/utf8.h"
 
 // BUILDING
 
@@ -105,7 +97,8 @@ void stats_import_members(struct stats_value *object, json_t *members) {
 }
 
 void stats_text(struct stats_value *parent, const char *key, struct rt_bytes value) {
-    if (!is_plain(value)) return stats_import(parent, key, field_text_json(value));
+    if (value.size && (rt_utf8_valid_size(value) < value.size || memchr(value.data, 0, value.size)))
+        return stats_import(parent, key, field_text_json(value));
     stats_add(parent, key, STATS_TEXT)->text = rt_arena_copy(parent->arena, value);
 }
 
@@ -143,26 +136,28 @@ void stats_filter(struct stats_value *object, bool (*keeps)(void *context, const
     }
 }
 
-// PRINTING. Texts that need escapes, and fractions, are left to Jansson.
+// PRINTING
 
 static void char_print(char c, struct rt_buf *out) {
     rt_buf_append(out, RT_BYTES(&c, 1));
 }
 
-static void json_print(json_t *value, struct rt_buf *out) {
-    rt_json_print(value, out);
-    json_decref(value);
+static void real_print(double value, struct rt_buf *out) {
+    if (value == 0) return rt_buf_append(out, RT_BYTES_LITERAL("0.0"));
+    json_t *real = json_real(value);
+    rt_json_print(real, out);
+    json_decref(real);
 }
 
-static void plain_print(struct rt_bytes text, struct rt_buf *out) {
-    char_print('"', out);
-    rt_buf_append(out, text);
-    char_print('"', out);
-}
-
-static void text_print(struct rt_bytes text, struct rt_buf *out) {
-    if (is_plain(text)) return plain_print(text, out);
-    json_print(rt_json_text(text), out);
+static void key_print(const struct stats_value *member, struct rt_buf *out) {
+    if (member->has_copied_key) {
+        rt_json_print_string(rt_bytes_of(member->key), out);
+    } else {
+        char_print('"', out);
+        rt_buf_append(out, rt_bytes_of(member->key));
+        char_print('"', out);
+    }
+    char_print(':', out);
 }
 
 static void integer_print(int64_t value, struct rt_buf *out) {
@@ -181,10 +176,7 @@ static void items_print(const struct stats_value *parent, struct rt_buf *out) {
     const bool is_object = parent->kind == STATS_OBJECT;
     char_print(is_object ? '{' : '[', out);
     stats_each (item, parent) {
-        if (is_object) {
-            (item->has_copied_key ? text_print : plain_print)(rt_bytes_of(item->key), out);
-            char_print(':', out);
-        }
+        if (is_object) key_print(item, out);
         stats_print(item, out);
         if (item->next) char_print(',', out);
     }
@@ -196,10 +188,8 @@ void stats_print(const struct stats_value *value, struct rt_buf *out) {
     case STATS_NULL: return rt_buf_append(out, RT_BYTES_LITERAL("null"));
     case STATS_BOOL: return rt_buf_append(out, rt_bytes_of(value->is_true ? "true" : "false"));
     case STATS_INTEGER: return integer_print(value->integer, out);
-    case STATS_REAL:
-        if (value->real == 0) return rt_buf_append(out, RT_BYTES_LITERAL("0.0"));
-        return json_print(json_real(value->real), out);
-    case STATS_TEXT: return text_print(value->text, out);
+    case STATS_REAL: return real_print(value->real, out);
+    case STATS_TEXT: return rt_json_print_string(value->text, out);
     case STATS_PRINTED: return rt_buf_append(out, value->text);
     case STATS_OBJECT:
     case STATS_ARRAY: return items_print(value, out);

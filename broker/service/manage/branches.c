@@ -6,9 +6,9 @@
 
 enum {
     SIDE_BY_SIDE = 64,
-    // A branch may hold a connection to another broker, whose port takes 1024. While this broker
-    // has so many branches, each request gets only one.
-    OF_BROKER_MAX = 256,
+    // While this broker has so many branches, each request gets only one. A branch may send a
+    // request to another broker, where it counts towards the 256 that the client's role may have.
+    OF_BROKER_MAX = 128,
     ARENA_CHUNK_SIZE = 16 << 10
 };
 

@@ -52,6 +52,20 @@ class AdminAccess(unittest.TestCase):
         assert reply.status == status, f"{role}: {method} {path}: {reply.status} {text}"
         return json.loads(text)["reason"] if status >= 400 else text
 
+    def test_a_request_on_many_partitions_counts_once_towards_the_limit_of_its_role(self):
+        path = "/admin/v2/persistent/team/space/wide"
+        self.expect(204, "lead", "PUT", f"{path}/partitions", 20)
+        connections = [http.client.HTTPConnection("127.0.0.1", self.server.http_port, timeout=TIMEOUT_S)
+                       for _ in range(250)]
+        for connection in connections:
+            self.addCleanup(connection.close)
+            connection.connect()
+        headers = {"Authorization": f"Bearer {token({'sub': 'lead'})}"}
+        for connection in connections:
+            connection.request("PUT", f"{path}/subscription/s", None, headers)
+        self.assertLessEqual({connection.getresponse().status for connection in connections}, {204, 409})
+        self.expect(204, "lead", "DELETE", f"{path}/partitions?force=true")
+
     def test_a_role_finds_only_the_namespaces_whose_topics_it_may_list(self):
         def own(role, original=None):
             text = self.expect(200, role, "GET", "/admin/v2/own-namespaces", original=original)
