@@ -211,10 +211,10 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     broker_note_add(&subscription->notes, &dependent->note, &broker_part_dependents);
 }
 
-static void before_subscription_free(struct broker_part *part,
-                                     struct broker_subscription *subscription) {
+static void before_subscription_close(struct broker_subscription *subscription, bool) {
     struct dependent *dependent = dependent_of(subscription);
     if (!dependent) return;
+    struct broker_part *part = broker_part_of(subscription->topic, &broker_part_dependents);
     broker_note_remove(&subscription->notes, &dependent->note);
     rt_list_remove(&dependent->link);
     mqtt_filters_remove(&dependents_of(part)->patterns, &dependent->member);
@@ -236,6 +236,6 @@ const struct broker_part_kind broker_part_dependents = {
     .on_subscription_open = on_subscription_open,
     .next_deliverable = next_deliverable,
     .filter_entry = filter_entry,
-    .before_subscription_free = before_subscription_free,
+    .before_subscription_close = before_subscription_close,
     .destroy = destroy,
 };
