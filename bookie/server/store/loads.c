@@ -95,8 +95,7 @@ static void load_read_now(struct bookie_load *load) {
     struct rt_file *handle = handle_get_now(load);
     if (!handle) return;
     if (load->single < 0)
-        load->err =
-            bookie_extent_read_now(handle, &load->location, load->memory, &load->extent);
+        load->err = bookie_extent_read_now(handle, &load->location, load->memory, &load->extent);
     else if (!bookie_single_read_now(handle, &load->location, load->single, &load->single_body,
                                      &load->single_bytes))
         rt_buf_clear(&load->single_body);
