@@ -147,8 +147,8 @@ static void on_loaded(struct token_load *load, rt_err err) {
         load_accept(self);
     self->err = err;
     self->next_load_ns =
-        rt_loop_now(self->loop) + (err ? rt_backoff_max_ns(RT_RETRY_SHORT, self->failures + 2)
-                                       : INTERVAL_MIN_S * RT_NS_PER_S);
+        rt_loop_now(self->loop) +
+        (err ? rt_backoff_max_ns(RT_RETRY_REMOTE, self->failures) : INTERVAL_MIN_S * RT_NS_PER_S);
     requests_complete(self, &self->loading);
 }
 

@@ -16,6 +16,8 @@ struct rt_backoff {
 #define RT_RETRY_CONNECT ((struct rt_backoff){50, 1000})
 // Messages or an operator wait for another server.
 #define RT_RETRY_SHORT ((struct rt_backoff){200, 5000})
+// Requests wait for a service that others run, such as an identity provider.
+#define RT_RETRY_REMOTE ((struct rt_backoff){1000, 10000})
 // The default: a read or write of storage or metadata has failed.
 #define RT_RETRY_NORMAL ((struct rt_backoff){1000, 30000})
 // Background work for which no request waits.

@@ -515,8 +515,6 @@ static void again_start(struct broker_subscription *subscription, uint64_t first
                                   on_read);
 }
 
-}
-
 // Returns whether a feature may have changed `again`.
 static bool parts_before_read(struct broker_subscription *subscription) {
     bool is_called = false;
