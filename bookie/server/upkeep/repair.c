@@ -358,7 +358,7 @@ static void go_on(struct bookie_repair *repair) {
         else
             ledger_next(repair);
     } else if ((repair->in_doubt || damage_count(repair) > 0) && !rt_timer_is_armed(&repair->due)) {
-        rt_timer_backoff(&repair->due, RT_RETRY_NORMAL, ++repair->failed_rounds);
+        rt_timer_backoff(&repair->due, RT_RETRY_NORMAL, ++repair->failed_rounds + 1);
     } else if (!rt_timer_is_armed(&repair->due)) {
         repair->failed_rounds = 0;
     }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/coordinators/transactions/participants.h"
+#include "runtime/backoff.h"
 #include "tests/lib/hand_machine.h"
 
 enum { NOTICES = 40, LIMIT = 10 };
@@ -108,7 +109,7 @@ Test(broker_transactions, a_bad_participant_does_not_hold_up_others) {
     cr_expect_eq(world.under_way, LIMIT);
     turn(fail_bad);
     cr_expect_eq(world.under_way, 0, "a failed request gives its place back");
-    world.hand.now_ns += 100 * RT_NS_PER_MS;
+    world.hand.now_ns += rt_backoff_max_ns(RT_RETRY_SHORT, 1);
     hand_settle(&world.hand);
     cr_expect_eq(world.under_way, 1, "a participant that has failed gets one request at a time");
     turn(tell_good);
@@ -135,7 +136,7 @@ static void check_trouble(void) {
     finish();
 }
 
-Test(broker_transactions, delays_between_requests_grow_to_ten_seconds) {
+Test(broker_transactions, delays_between_requests_grow_to_five_seconds) {
     enum { MINUTES = 10 };
     hand_machine_init(&world.hand, 1);
     turn(tell_one);
@@ -144,7 +145,7 @@ Test(broker_transactions, delays_between_requests_grow_to_ten_seconds) {
         world.hand.now_ns += RT_NS_PER_S;
         hand_settle(&world.hand);
     }
-    cr_expect(world.sent >= MINUTES * 60 / 11 && world.sent <= MINUTES * 60 / 10 + 8, "%u",
+    cr_expect(world.sent >= MINUTES * 60 / 6 && world.sent <= MINUTES * 60 / 4 + 8, "%u",
               world.sent);
     turn(check_trouble);
     hand_machine_fini(&world.hand);
