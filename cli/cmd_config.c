@@ -207,7 +207,8 @@ static void all_settings_print(const struct cli_command *server, const struct cl
     standalone_bookie_keys_close(&bookie_keys);
 }
 
-// Runs the server's own start with `--config FILE [FLAGS]`, up to where it would open something.
+// Runs the server's own startup with `--config FILE [FLAGS]`, up to the point where it would open
+// something.
 static bool server_rehearse(const struct cli_command *server, const struct cli_call *call) {
     const char **arguments = rt_alloc_zero((size_t)call->argc + 1, sizeof(*arguments));
     for (int i = 0; i < call->argc; i++) arguments[i] = i ? call->argv[i] : "--config";
@@ -232,7 +233,7 @@ static const struct cli_command *server_find(const char *name) {
     return NULL;
 }
 
-// The verdict is a comment, so that the output is a configuration file.
+// Prints the verdict as a comment, so that the output is a valid configuration file.
 static int run_check(const struct cli_call *call) {
     const struct cli_command *server = call->argc >= 2 ? server_find(call->argv[0]) : NULL;
     static const char *const names[] = {"standalone", "broker", "proxy",

@@ -62,7 +62,7 @@ static const char *path_of(const struct place *place, struct rt_buf *path, const
     return (const char *)path->data;
 }
 
-// Replaces the file as a whole. It may have a token.
+// Replaces the file as a whole. It may contain a token.
 static rt_err file_put(struct place *place, const char *name, const char *end,
                        struct rt_bytes content) {
     struct rt_buf path = {0}, draft = {0};
@@ -188,7 +188,8 @@ static rt_err context_save(struct place *place, const struct cli_call *call, con
     return err;
 }
 
-// A chosen context that does not exist would make every command fail.
+// Removes a context, and the choice of it: a chosen context that does not exist would make every
+// command fail.
 static rt_err context_remove(struct place *place, const struct cli_call *call, const char *name) {
     struct rt_buf path = {0}, current = {0};
     rt_err err = RT_OK;
@@ -223,7 +224,8 @@ static const char *overruling_variable(const struct cli_call *call, struct rt_by
     return NULL;
 }
 
-// The next command may delete something, so a choice that would have no effect is refused.
+// Chooses a context. Refuses if a variable would overrule the choice, since the next command may
+// delete something.
 static rt_err context_use(struct place *place, const struct cli_call *call, const char *name) {
     const char *variable = overruling_variable(call, rt_bytes_of(name));
     if (!variable) return file_put(place, "current", "", rt_bytes_of(name));

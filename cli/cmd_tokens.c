@@ -82,7 +82,7 @@ struct tool {
 
 // KEYS
 
-// A new file, so that no key is lost by accident. `flags`: RT_FILE_SECRET or 0.
+// Writes only a new file, so that no key is overwritten by accident. `flags`: RT_FILE_SECRET or 0.
 static rt_err file_write(struct tool *tool, const char *path, unsigned flags,
                          struct rt_bytes content) {
     struct rt_file *file;

@@ -181,7 +181,8 @@ static rt_err existing_file_check(struct init_plan *plan, struct init_file *file
                       "%s exists with other settings; edit it, or move it away", path);
 }
 
-// Data of a standalone or of another cluster must not be opened under a new identity.
+// Refuses existing data: that of a standalone or of another cluster must not be opened under a new
+// identity.
 static rt_err existing_data_check(struct init_plan *plan) {
     static const char *const folders[] = {"meta", "bookie"};
     for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
@@ -200,7 +201,8 @@ static rt_err existing_data_check(struct init_plan *plan) {
     return RT_OK;
 }
 
-// Writes no file unless all may be written. A standalone may have data, and is secured with it.
+// Writes no file unless all may be written. A standalone may already have data, which it keeps when
+// it is secured.
 static rt_err files_write(struct init_plan *plan) {
     bool are_current = true;
     init_texts_make(plan);

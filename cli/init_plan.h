@@ -58,7 +58,7 @@ enum init_access {
     INIT_FOR_SERVERS,  // mode 600; in INIT_SERVICE_DIR it belongs to the user of the services
     INIT_PRIVATE       // mode 600, or 700 for a folder
 };
-// Replaces the file at once, and durably.
+// Replaces the file atomically and durably.
 rt_err init_file_write(struct init_plan *plan, const char *path, enum init_access access,
                        struct rt_bytes text);
 rt_err init_folder_ensure(struct init_plan *plan, const char *path, enum init_access access);

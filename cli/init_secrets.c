@@ -31,7 +31,7 @@ static const struct pair {
     {"inner.key", "inner.pem", "inner-ca.key", "inner-ca.pem", "Geminga tier", true, NULL},
     {"metrics.key", "metrics.pem", "ca.key", "ca.pem", "geminga-metrics", true, "metrics.invalid"},
 };
-// The first pairs bring the authorities.
+// The first ISSUER_COUNT pairs name the distinct certificate authorities.
 enum { PAIR_COUNT = sizeof(pairs) / sizeof(pairs[0]), ISSUER_COUNT = 2 };
 
 struct secrets {
@@ -100,7 +100,8 @@ static rt_err first_users_print(struct secrets *self) {
     return RT_OK;
 }
 
-// Its subject has random digits, so that one trust store can hold the authorities of two clusters.
+// Makes a certificate authority. Its subject has random digits, so that one trust store can hold
+// the authorities of two clusters.
 static rt_err issuer_make(struct secrets *self, const char *folder, const struct pair *pair) {
     struct init_plan *plan = self->plan;
     struct rt_certificate_order order = {.days = AUTHORITY_DAYS};
@@ -115,7 +116,7 @@ static rt_err issuer_make(struct secrets *self, const char *folder, const struct
     return err ? err : text_write(self, folder, pair->issuer, INIT_PUBLIC, NULL);
 }
 
-// The folder gets its name when it is complete.
+// Builds the authority's folder under a temporary name, and renames it when it is complete.
 static rt_err authority_make(struct secrets *self) {
     struct init_plan *plan = self->plan;
     const char *draft = rt_arena_print(&plan->arena, "%s.new", self->authority);
@@ -134,7 +135,8 @@ static rt_err authority_make(struct secrets *self) {
     return RT_OK;
 }
 
-// Only the first machine makes an authority, and only before it has a certificate of another one.
+// Only the first machine makes an authority, and only if it does not have the certificate of
+// another authority yet.
 static rt_err authority_ensure(struct secrets *self) {
     struct init_plan *plan = self->plan;
     struct rt_bytes issuer, trusted;
@@ -220,7 +222,8 @@ static rt_err pair_ensure(struct secrets *self, const struct pair *pair) {
     return text_write(self, plan->folder, pair->certificate, INIT_PUBLIC, NULL);
 }
 
-// The user is that of the authority, which another machine may have made with another --user.
+// Writes client.conf if it is missing. The user name comes from the authority, which another
+// machine may have made with another --user.
 static rt_err client_conf_ensure(struct secrets *self) {
     struct init_plan *plan = self->plan;
     struct rt_bytes present, users = {0}, password = {0};

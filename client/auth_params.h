@@ -20,7 +20,7 @@ enum client_auth_kind client_auth_kind_of(const char *plugin);
 // Finds a parameter in {"name": "value"} or in name:value,name:value. The caller frees the result.
 // NULL: not found.
 char *client_auth_param(const char *params, const char *name);
-// The same, with the result in the arena.
+// Like client_auth_param, with the result in the arena.
 const char *client_auth_param_in(struct rt_arena *arena, const char *params, const char *name);
 // If the plugin names a certificate, in PEM files or in a key store, it replaces that of `tls`.
 void client_auth_set_certificate(struct rt_arena *arena, const char *plugin, const char *params,

@@ -58,20 +58,20 @@ struct client_unpacking {
     bool is_too_large;  // with plain_max: the next message of the batch has too many properties
     bool is_broken;     // the batch ended before its last message
 };
-// Takes a reference to the entry. RT_ECORRUPT: wrong checksum. RT_EPROTO: malformed entry.
-// RT_ETOOBIG: it expands to more than plain_max.
+// Opens an entry for reading, and takes a reference to it. Fails with RT_ECORRUPT for a wrong
+// checksum, RT_EPROTO for a malformed entry, and RT_ETOOBIG if it expands to more than plain_max.
 rt_err client_unpack(struct client_unpacking *unpacking, struct rt_slab_pool *pool,
                      struct rt_slice entry, enum proto_pulsar_validation_error *fault);
 bool client_unpacking_is_chunk(const struct client_unpacking *unpacking);
-// The payload is encrypted, was not decompressed, and cannot be read by this client.
+// Whether the payload is encrypted. It was then not decompressed, and this client cannot read it.
 bool client_unpacking_is_encrypted(const struct client_unpacking *unpacking);
 // Decompresses `payload`. Completes client_unpack() for a message that was assembled from chunks.
 rt_err client_unpack_payload(struct client_unpacking *unpacking, struct rt_slab_pool *pool,
                              struct rt_bytes payload, enum proto_pulsar_validation_error *fault);
-// Returns the next message, borrowed until the next call. Sets only the batch fields of its id.
-// False: no more messages.
+// Reads the next message, borrowed until the next call. Sets only the batch fields of its id.
+// Returns false if none is left.
 bool client_unpack_next(struct client_unpacking *unpacking, struct client_message *message);
-// Passes the fillers with which a filter has padded the batch behind the current message.
+// Skips the fillers with which a filter has padded the batch after the current message.
 void client_unpack_fillers(struct client_unpacking *unpacking);
 void client_unpacking_close(struct client_unpacking *unpacking);  // keeps the memory
 void client_unpacking_fini(struct client_unpacking *unpacking);

@@ -89,7 +89,8 @@ struct client_chunked_message *client_chunk_assembly_add(
     struct client_chunk_assembly *assembly, const struct proto_pulsar_metadata *metadata,
     struct rt_bytes payload, const struct client_id *id, bool *is_spare) {
     struct client_chunked_message *message = message_find(assembly, metadata->uuid);
-    // A producer that starts again under its name uses the uuid of the message that it broke off.
+    // A producer that restarts under the same name reuses the uuid of the message that it broke
+    // off.
     if (message && !metadata->chunk_id && metadata->publish_time != message->published_ms) {
         assembly->incomplete_count--;
         client_chunk_assembly_forget(message);

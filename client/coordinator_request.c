@@ -29,10 +29,11 @@ static void on_answer(void *owner, client_result result, const char *why,
         result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_TRANSACTION_COORDINATOR_NOT_FOUND;
     uint64_t now_ns = rt_loop_now(self->client->loop), wait_ns = 0;
     if (!has_connected && !is_moving(result)) return self->done(self, result, why, answer);
-    // Once it was loaded, it is not only unloaded: it moves, or it cannot store anything now.
+    // Backs off, except when the coordinator is first found unloaded. If it was loaded before, it
+    // is moving, or cannot store anything now.
     if (result && (self->connects || !is_unloaded || self->was_loaded))
         wait_ns = client_backoff_ns(self->client, ++self->failures);
-    // If only the coordinator was loaded, the request itself was not carried out.
+    // If the last step only loaded the coordinator, the request itself was not carried out.
     if (now_ns + wait_ns >= self->deadline_ns && has_connected)
         return self->done(self, CLIENT_TIMED_OUT,
                           "the transaction coordinator was not ready in time", NULL);

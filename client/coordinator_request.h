@@ -12,11 +12,11 @@
 struct client_coordinator_request {
     void (*fill)(struct client_coordinator_request *request, uint64_t request_id,
                  struct proto_pulsar_command *command);
-    // `answer` NULL: it has failed.
+    // `answer` is NULL if the request has failed.
     void (*done)(struct client_coordinator_request *request, client_result result, const char *why,
                  const struct proto_pulsar_command *answer);
     uint64_t coordinator;
-    // For `fill`: lists in a command are pointers.
+    // Storage for `fill`, since lists in a command are pointers.
     struct rt_bytes topic;
     struct proto_pulsar_txn_subscription subscription;
 

@@ -158,7 +158,8 @@ static void load_start(struct client_credentials *self) {
     token_load_start(&self->load);
 }
 
-// A read that began before a request could miss a file that was replaced just before it.
+// Starts a new read of the file for the waiting requests. A read that began before a request could
+// miss a file that was replaced just before it.
 static void file_serve(struct client_credentials *self) {
     if (self->is_loading) return;
     rt_list_splice(&self->loading, &self->waiting);

@@ -15,18 +15,19 @@
 
 struct client_credentials;
 
-// Reads no file. Both texts may be NULL. RT_EUNSUPPORTED: the plugin is unknown, or the parameters
-// ask for a feature that is missing. RT_EINVAL: the parameters are invalid.
+// Checks plugin and parameters, which may be NULL, without reading a file. Fails with
+// RT_EUNSUPPORTED if the plugin is unknown or the parameters ask for a missing feature, and with
+// RT_EINVAL if they are invalid.
 rt_err client_credentials_check(const char *plugin, const char *params, struct rt_why *why);
-// Fails as the check does. The texts are copied.
+// Fails as client_credentials_check does. The texts are copied.
 rt_err client_credentials_open(struct rt_loop *loop, const char *plugin, const char *params,
                                struct client_credentials **credentials, struct rt_why *why);
 // No request may be under way. `closed` is deferred when the memory is freed.
 void client_credentials_close(struct client_credentials *credentials, struct rt_task *closed);
 
 struct client_credentials_request;
-// RT_EACCESS: a file is invalid, or the issuer refuses the client. RT_EUNREACHABLE: the issuer
-// gives no answer, so the caller may try again.
+// `err` is RT_EACCESS if a file is invalid or the issuer refuses the client, and RT_EUNREACHABLE if
+// the issuer gives no answer, so that the caller may retry.
 typedef void client_credentials_fn(struct client_credentials_request *request, rt_err err);
 // The caller zeroes it once. Its results are valid while `done` runs.
 struct client_credentials_request {
@@ -45,7 +46,8 @@ void client_credentials_get(struct client_credentials *credentials,
                             client_credentials_fn *done);
 // `done` is not called. Returns whether the request was under way.
 bool client_credentials_cancel(struct client_credentials_request *request);
-// A broker has refused the token that this request got last, so it is renewed at the next use.
+// Reports that a broker has refused the token that this request got last. It is renewed at the next
+// use.
 void client_credentials_reject(struct client_credentials *credentials,
                                const struct client_credentials_request *request);
 bool client_credentials_come_from_file(const struct client_credentials *credentials);

@@ -44,7 +44,8 @@ client_result client_sender_send_entry(struct client_sender *sender,
     size_t at = entry->bytes.size - made.payload.size;
     struct client_pending_entry *pending = RT_NEW(struct client_pending_entry);
     *pending = (struct client_pending_entry){
-        // Charged, since a broker has many of them while another cluster does not answer.
+        // Charged to the budget, since a broker holds many of these heads while another cluster
+        // does not answer.
         .bytes = rt_slice_copy(rt_loop_slabs(loop), &rt_loop_machine(loop)->budget,
                                rt_buf_bytes(&made.head)),
         .payload = rt_slice_sub(entry->bytes, at, made.payload.size),
@@ -103,9 +104,10 @@ static struct client_pending_entry *first_data_entry(const struct client_sender 
     return NULL;
 }
 
-// The broker answers at once when it has an entry already, but stores markers without looking for
-// copies. So the receipt of a copy may overtake those of markers that were sent before it. These
-// are completed as well: losing a marker only delays a snapshot of replicated subscriptions.
+// Handles a receipt that names a source position. The broker answers at once for a duplicate entry,
+// but stores markers without checking for duplicates. So a duplicate's receipt may overtake those
+// of earlier markers. These are completed as well: losing a marker only delays a snapshot of
+// replicated subscriptions.
 static bool position_receipt(struct client_sender *sender,
                              const struct proto_pulsar_send_receipt *receipt) {
     struct client_pending_entry *pending = first_data_entry(sender);

@@ -17,14 +17,14 @@ static struct client_fetch *fetch_of(struct client_link *link) {
     return rt_container_of(link, struct client_fetch, link);
 }
 
-// Returns the owner for its last callback, or NULL if it has had that.
+// Returns the owner for its last callback, or NULL if that callback was already made.
 static struct client_fetch_owner *owner_take(struct client_link *link) {
     struct client_fetch_owner *owner = fetch_of(link)->owner;
     fetch_of(link)->owner = NULL;
     return owner;
 }
 
-// Brokers that do not know fetches refuse readCompacted on a Shared subscription.
+// Sets readCompacted on a Shared subscription, which brokers that do not support fetches refuse.
 static void on_attach(struct client_link *link, struct proto_pulsar_command *command) {
     const struct client_fetch *self = fetch_of(link);
     *command = (struct proto_pulsar_command){.type = PROTO_PULSAR_SUBSCRIBE,

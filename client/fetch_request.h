@@ -16,7 +16,8 @@ struct client_fetch_owner {
     void (*arrived)(struct client_fetch_owner *owner, int64_t ledger, int64_t entry,
                     struct rt_slice bytes);
     void (*finished)(struct client_fetch_owner *owner, struct rt_bytes summary);
-    // The broker is one of Apache Pulsar, or of a release that does not know this request.
+    // Called if the broker is one of Apache Pulsar, or of a release that does not know this
+    // request.
     void (*unsupported)(struct client_fetch_owner *owner);
     void (*failed)(struct client_fetch_owner *owner, client_result result, const char *why);
 };

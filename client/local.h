@@ -14,12 +14,13 @@ struct client_local {
     // or for a schema go to the broker's port.
     void (*execute)(struct client_local *local, const struct proto_pulsar_command *command,
                     struct rt_slice entry);
-    // The client has dropped all its requests, producers and consumers, as when a connection ends.
+    // Called when the client has dropped all its requests, producers and consumers, as when a
+    // connection ends.
     void (*disconnected)(struct client_local *local);
     size_t message_size_max;
 };
 
-// The broker's commands to the client. They are borrowed for the call.
+// Delivers a command of the broker to the client. It is borrowed for the call.
 void client_local_receive(struct client *client, const struct proto_pulsar_command *command,
                           struct rt_slice entry);
 

@@ -34,7 +34,8 @@ static bool is_http_url(const char *url) {
 
 // PARAMETERS
 
-// Java's clients write issuerUrl, and those in C++ and Python issuer_url. An empty value is none.
+// Returns a parameter under either name, or NULL if it is missing or empty. Java's clients write
+// issuerUrl, and those in C++ and Python issuer_url.
 static const char *param(struct rt_arena *arena, const char *params, const char *name,
                          const char *other_name) {
     const char *found = client_auth_param_in(arena, params, name);

@@ -19,10 +19,12 @@ struct oauth2_settings {
 rt_err oauth2_settings_parse(const char *params, struct rt_arena *arena,
                              struct oauth2_settings *settings, struct rt_why *why);
 
-// Finds the token endpoint in a discovery document. RT_EPROTO: it has none that may get a secret.
+// Finds the token endpoint in a discovery document. Fails with RT_EPROTO if it has none that may
+// receive a secret.
 rt_err oauth2_endpoint_parse(const struct oauth2_settings *settings, struct rt_bytes document,
                              struct rt_arena *arena, const char **endpoint, struct rt_why *why);
-// Appends the body of the request for a token. RT_EACCESS: `key` lacks the id or the secret.
+// Appends the body of the request for a token. Fails with RT_EACCESS if `key` lacks the id or the
+// secret.
 rt_err oauth2_form_print(const struct oauth2_settings *settings, struct rt_bytes key,
                          struct rt_buf *form, struct rt_why *why);
 
@@ -30,7 +32,8 @@ struct oauth2_token {
     struct rt_bytes text;  // It lies in the arena.
     uint64_t lifetime_ms;  // It counts from the request, and is never 0.
 };
-// RT_EACCESS: the issuer refuses the client. RT_EUNREACHABLE: it has another problem.
+// Parses the issuer's response. Fails with RT_EACCESS if the issuer refuses the client, and with
+// RT_EUNREACHABLE if it has another problem.
 rt_err oauth2_answer_parse(int status, struct rt_bytes body, struct rt_arena *arena,
                            struct oauth2_token *token, struct rt_why *why);
 

@@ -41,8 +41,8 @@ void client_holding_update(struct client_receiver *receiver) {
     receiver->open_bytes = bytes;
 }
 
-// Permits count messages, whose size is not known before they arrive. So the window begins with one
-// and grows while they are small.
+// Adapts the number of permits. They count messages, whose size is not known before they arrive, so
+// the window begins at one and grows while the messages are small.
 static void window_adapt(struct client_receiver *receiver) {
     size_t bytes = receiver->options->holding->queue_bytes;
     if (bytes > SCARCE_QUEUE_BYTES && rt_budget_is_scarce(flight_of(receiver)))

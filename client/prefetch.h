@@ -26,8 +26,8 @@ void client_receiver_clear(struct client_receiver *receiver);
 // Drops queued messages while the subscription stays connected, and returns their permits.
 void client_receiver_return(struct client_receiver *receiver);
 
-// The acknowledgement of a message is stored. A copy that was prefetched meanwhile, as after a
-// reconnection, must not be delivered any more.
+// Records that the acknowledgement of a message is stored. A copy that was prefetched meanwhile, as
+// after a reconnection, must not be delivered any more.
 void client_prefetch_mark_stored(struct client_receiver *receiver, const struct client_id *id);
 bool client_prefetch_is_stored(const struct client_receiver *receiver, const struct client_id *id);
 // Marks the prefetched copies of the batches that these acknowledgements complete.

@@ -21,8 +21,8 @@ enum {
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
 
-// Fields of KeyValue. The date of the source's ledger and the four numbers of the history are our
-// own: other brokers and clients pass them by.
+// Fields of KeyValue. The date of the source's ledger and the four numbers of the history are
+// Geminga's own: other brokers and clients ignore them.
 enum { KEY = 1, LEDGER_DATE = 1000, HISTORY_FIRST = 1001 };
 
 static const char position_key[] = "__MSG_PROP_REPL_SOURCE_POSITION";
@@ -63,8 +63,8 @@ static void origin_write(struct rt_writer *w, const struct client_entry *source)
     rt_buf_fini(&encoded);
 }
 
-// A replicated message that is published again, as a dead letter for example, still has the
-// position of its first journey.
+// Whether the field is the position property of an earlier replication. A replicated message that
+// is published again, as a dead letter for example, still has it.
 static bool is_former_position(const struct proto_pb_item *item) {
     struct proto_pb_item part;
     if (item->number != PROPERTIES || item->wire != PROTO_PB_LENGTH) return false;
@@ -101,8 +101,9 @@ static bool is_unnumbered(struct rt_bytes metadata) {
     return false;
 }
 
-// The sequence ids of unnumbered entries do not rise, so the destination would drop them as copies.
-// Their ledger becomes their producer. Its date tells it from a ledger of before a restore.
+// Renumbers an unnumbered entry, which the destination would drop as a duplicate since its sequence
+// ids do not ascend. The producer name is made from its ledger, whose date distinguishes it from a
+// ledger from before a restore.
 static void numbering_write(struct rt_writer *w, const struct client_entry *source) {
     struct rt_buf name = {0};
     rt_buf_append(&name, source->replicated_from);

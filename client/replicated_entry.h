@@ -16,11 +16,11 @@ struct client_replicated_entry {
     bool is_replication_marker;  // one of the markers of replicated subscriptions
 };
 
-// What the destination recognises a copy by.
+// How the destination recognises a duplicate.
 enum client_copy_check { CLIENT_BY_POSITION, CLIENT_BY_SEQUENCE };
 
-// RT_EPROTO: the entry is malformed. RT_ECORRUPT: its checksum is wrong. On success the caller
-// frees `head`.
+// Fails with RT_EPROTO if the entry is malformed, and with RT_ECORRUPT if its checksum is wrong. On
+// success the caller frees `head`.
 rt_err client_replicated_entry_make(const struct client_entry *source, enum client_copy_check check,
                                     struct client_replicated_entry *made);
 

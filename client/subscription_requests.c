@@ -90,7 +90,7 @@ static int place_compare(const struct proto_pulsar_id *last, int64_t ledger, int
     return (b > entry) - (b < entry);
 }
 
-// Whether the topic has messages behind those taken so far.
+// Whether the topic has messages after those taken so far.
 static bool is_behind(const struct client_receiver *receiver,
                       const struct proto_pulsar_last_id_response *response) {
     const struct proto_pulsar_id *last = &response->last_message_id;
@@ -127,7 +127,8 @@ static void start_pin(struct client_receiver *receiver,
     receiver->has_start = receiver->start.ledger >= 0;
 }
 
-// Other brokers answer without the word, and before they have stored anything.
+// Whether the response says "stored". Other brokers answer without that word, and before they have
+// stored anything.
 static bool confirms_storing(const struct proto_pulsar_command *response) {
     return response->type == PROTO_PULSAR_ACK_RESPONSE &&
            rt_bytes_equal(response->ack_response.message, RT_BYTES_LITERAL("stored"));

@@ -15,7 +15,8 @@ struct token_load {
     struct rt_loop *loop;
     const char *path;  // The file with the token; NULL: `oauth2` counts.
     const struct oauth2_settings *oauth2;
-    // Runs in a later turn. RT_EACCESS: a file is invalid, or the issuer refuses the client.
+    // Runs in a later turn. `err` is RT_EACCESS if a file is invalid, or the issuer refuses the
+    // client.
     void (*done)(struct token_load *load, rt_err err);
     // The results are valid until the next start. A token of a file has no lifetime.
     struct oauth2_token token;

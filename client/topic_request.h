@@ -17,8 +17,8 @@ struct client_topic_request_events {
     // Fills in the command, with this request id. Called for each time that it is sent. NULL: the
     // topic is only looked up, which gives it a broker if it has none.
     void (*fill)(void *owner, uint64_t request_id, struct proto_pulsar_command *command);
-    // Called once, in a later turn, unless the request is cancelled. It is freed already. `answer`:
-    // the response, valid during the call; NULL: there is none.
+    // Called once, in a later turn, unless the request is cancelled. The request is already freed
+    // by then. `answer` is the response, valid during the call, or NULL if there is none.
     void (*done)(void *owner, client_result result, const char *why,
                  const struct proto_pulsar_command *answer);
 };

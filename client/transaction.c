@@ -7,7 +7,7 @@
 
 enum { TIMEOUT_MS = 60000 };
 
-// A topic or subscription that takes part.
+// A topic or subscription that takes part in the transaction.
 struct part {
     UT_hash_handle hh;
     struct client_txn *txn;

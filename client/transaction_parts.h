@@ -13,12 +13,12 @@ struct client_txn_wait {
     void (*joined)(struct client_txn_wait *wait, client_result result);
     struct rt_list link;  // private
 };
-// Returns true if the coordinator knows it already; then `joined` does not run. `subscription`
-// NULL: the topic.
-// `wait` NULL: nothing waits.
+// Registers a subscription with the coordinator, or the topic if `subscription` is NULL. Returns
+// true if the coordinator knows it already; then `joined` does not run. `wait` may be NULL.
 bool client_txn_join(struct client_txn *txn, const char *topic, const char *subscription,
                      struct client_txn_wait *wait);
-// A message or acknowledgement is under way. The transaction ends only after client_txn_settle.
+// Records that a message or acknowledgement is under way. The transaction ends only after
+// client_txn_settle.
 void client_txn_hold(struct client_txn *txn);
 void client_txn_settle(struct client_txn *txn, client_result result);
 

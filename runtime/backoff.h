@@ -10,11 +10,12 @@ struct rt_backoff {
     uint64_t max_ms;
 };
 
-// A client's request waits, and the cause passes at once: an owner moves, a leader changes.
+// For when a client's request waits, and the cause passes quickly: an owner moves, a leader
+// changes.
 #define RT_RETRY_FAST ((struct rt_backoff){20, 300})
 // A connection between servers of one cluster.
 #define RT_RETRY_CONNECT ((struct rt_backoff){50, 1000})
-// Messages or an operator wait for another server.
+// For when messages or an operator wait for another server.
 #define RT_RETRY_SHORT ((struct rt_backoff){200, 5000})
 // Requests wait for a service that others run, such as an identity provider.
 #define RT_RETRY_REMOTE ((struct rt_backoff){1000, 10000})
@@ -40,8 +41,8 @@ static inline uint64_t rt_backoff_max_ns(struct rt_backoff backoff, unsigned fai
     return (pause_ms < backoff.max_ms ? pause_ms : backoff.max_ms) * RT_NS_PER_MS;
 }
 
-// The same with up to a fifth taken off at random, so that operations that failed together are
-// not repeated together.
+// Like rt_backoff_max_ns, with up to a fifth taken off at random, so that operations that failed
+// together are not retried together.
 static inline uint64_t rt_backoff_ns(struct rt_backoff backoff, unsigned failures,
                                      struct rt_random *random) {
     const uint64_t pause_ns = rt_backoff_max_ns(backoff, failures);

@@ -11,8 +11,8 @@
 
 bool rt_share_is_state(const struct rt_budget *share);  // false: of the memory in flight
 
-// What one use within a share may hold now, even if other uses have filled the share. For state it
-// sinks to 0 as the reserve is taken.
+// Returns how much one user of a share may hold now, even if others have filled the share. For
+// state it falls to 0 as the reserve is used up.
 size_t rt_budget_assured(const struct rt_budget *share);
 
 #endif

@@ -62,7 +62,8 @@ static uint64_t number_named(const char *text, const char *name) {
 
 // FINDING THE GROUP
 
-// Lines are "ID:CONTROLLERS:PATH". The line of version 2, which NULL asks for, has no controllers.
+// Finds the path of a controller's group. Lines are "ID:CONTROLLERS:PATH". With `controller` NULL
+// it finds the line of version 2, which has no controllers.
 static bool group_find(const char *groups, const char *controller, struct rt_bytes *path) {
     for (struct rt_bytes rest = rt_bytes_of(groups); rest.size;) {
         *path = field_take(&rest, '\n');
@@ -85,7 +86,8 @@ static bool mount_parse(struct rt_bytes line, const char *controller, struct rt_
     return !controller || is_listed(line, controller);
 }
 
-// A container often sees only its own group, mounted in the place of the whole hierarchy.
+// Finds the group's path relative to the root of the mount. A container often sees only its own
+// group, mounted in place of the whole hierarchy.
 static bool path_below(struct rt_bytes root, struct rt_bytes path, struct rt_bytes *below) {
     if (is_text(root, "/")) root.size = 0;
     if (path.size < root.size || memcmp(path.data, root.data, root.size) != 0) return false;
@@ -169,7 +171,8 @@ static uint64_t lower_limit(uint64_t a, uint64_t b) {
     return a && (!b || a < b) ? a : b;
 }
 
-// Above memory.high the kernel does not kill a process, but slows it until it is of no use.
+// memory.high counts as a limit too: above it the kernel does not kill a process, but slows it
+// until it is of no use.
 static uint64_t memory_limit_in(struct reading *reading, const struct place *place) {
     if (!place->is_v2)
         return lower_limit(number_of(text_in(reading, place, "memory.limit_in_bytes")), 0);

@@ -15,8 +15,8 @@ struct rt_child {
 // The process must have no other thread. `run` returns the exit status.
 void rt_child_start(struct rt_child *child, unsigned limit_s, int (*run)(const void *argument),
                     const void *argument);
-// Waits for the child, and appends what it has printed. RT_ETIMEDOUT: it has reached its limit.
-// RT_ECANCELED: a signal has ended it.
+// Waits for the child, and appends what it has printed. Fails with RT_ETIMEDOUT if it has reached
+// its time limit, and with RT_ECANCELED if a signal has ended it.
 rt_err rt_child_finish(struct rt_child *child, struct rt_buf *output);
 
 #endif

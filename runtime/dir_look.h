@@ -12,9 +12,9 @@ struct rt_dir_look {
     // ----
     bool exists;  // `name`
 };
-// Resolves `dir` once, so both results are about the same directory. Two calls with whole paths
-// could meet a mount point and the share on it. RT_ENOTFOUND: `dir` or `witness` does not exist.
-// Blocks.
+// Resolves `dir` once, so both results are about the same directory; of two calls with whole paths,
+// one could see a bare mount point and the other the share on it. Fails with RT_ENOTFOUND if `dir`
+// or `witness` does not exist. Blocks.
 rt_err rt_dir_look_now(struct rt_machine *machine, struct rt_dir_look *look);
 
 #endif

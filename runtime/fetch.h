@@ -51,9 +51,10 @@ struct rt_fetch {
     bool canceled;
 };
 
-// Called on the loop. The fields behind the line are cleared.
+// Starts the request, and clears the fields after the separator line in the struct. Called on the
+// loop.
 void rt_fetch_start(struct rt_fetch *fetch, struct rt_loop *loop);
-// Ends it sooner, with RT_ECANCELED unless it has just completed. Harmless before done.
+// Ends the request early, with RT_ECANCELED unless it has just completed. Harmless before done.
 void rt_fetch_cancel(struct rt_fetch *fetch);
 void rt_fetch_fini(struct rt_fetch *fetch);  // frees the answer
 // The value of a header, in any case, without surrounding spaces; empty when absent.

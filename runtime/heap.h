@@ -15,7 +15,7 @@ struct rt_pqueue_node {
     struct rt_pqueue_node *prev;  // the sibling before it, or the parent of a first child
 };
 
-// Zeroed at first but for `precedes`.
+// Zeroed at first except for `precedes`.
 struct rt_pqueue {
     bool (*precedes)(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b);
     struct rt_pqueue_node *first;  // NULL: the heap is empty

@@ -39,9 +39,9 @@ void rt_endpoint_print(const struct rt_endpoint *endpoint, char text[RT_ENDPOINT
 // (10.0.0.0/8, fd00::/64), a range (10.0.0.5-10.0.0.9), or four IPv4 numbers of which each may be
 // `*` or a range (10.1-3.*.*).
 
-// RT_EINVAL: `why` quotes the first invalid item.
+// Checks a list. Fails with RT_EINVAL, and `why` then quotes the first invalid item.
 rt_err rt_networks_check(const char *list, struct rt_why *why);
-// An invalid item contains no address.
+// Whether an item of the list matches the address. An invalid item matches none.
 bool rt_networks_contain(const char *list, const struct rt_ip *ip);
 
 #endif

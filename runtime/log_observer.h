@@ -11,8 +11,8 @@ struct rt_log_observer {
                    const char *format, uint64_t wall_ns);
 };
 
-// NULL removes the observer; no call of it is under way afterwards.
-// A log with a sink, or NULL, takes none.
+// Sets the log's observer. NULL removes it; no call of it is under way afterwards. Does nothing if
+// the log has a sink, or is NULL.
 void rt_log_observe(struct rt_log *log, struct rt_log_observer *observer);
 
 #endif

@@ -22,8 +22,9 @@ enum rt_nng_protocol {
     RT_NNG_PUB    // sends each message to all SUB sockets, which do the filtering
 };
 
-// The way back to the sender of a request: the id of the connection, of each nng device in between,
-// and of the request. A REQ socket that sends a request again over the same connection keeps it.
+// The route back to the sender of a request: the id of the connection, of each nng device in
+// between, and of the request. It stays the same if a REQ socket resends the request over the same
+// connection.
 struct rt_nng_route {
     uint8_t size;
     uint8_t bytes[RT_NNG_ROUTE_MAX];
@@ -78,7 +79,7 @@ rt_err rt_nng_open(struct rt_nng_socket *socket, struct rt_loop *loop,
                    struct rt_why *why);
 void rt_nng_close(struct rt_nng_socket *socket);  // no on_message follows; idempotent
 
-// No on_message follows. All peers notice through flow control.
+// Pauses the socket: no on_message follows. All peers notice through flow control.
 void rt_nng_pause(struct rt_nng_socket *socket);
 
 // For on_message: the message has valid credentials. From now on the messages of its connection and

@@ -8,7 +8,7 @@
 enum { RT_RESOLVED_MAX = 16 };
 
 struct rt_resolution;
-// RT_ENOTFOUND: the name has no address, or no name server answers.
+// `err` is RT_ENOTFOUND if the name has no address, or no name server answers.
 typedef void rt_resolved_fn(struct rt_resolution *resolution, rt_err err);
 
 // Owned by the caller, and borrowed until `done`.

@@ -30,7 +30,7 @@ void rt_proxy_accept(struct rt_conn *conn, struct rt_incoming *incoming) {
     incoming->first_conn = conn;
 }
 
-// The peer's address will not change any more.
+// Called when the peer's address will not change any more.
 static void peer_settle(struct rt_conn *conn) {
     if (!conn->proxy.awaits_peer) return;
     conn->proxy.awaits_peer = false;

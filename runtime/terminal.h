@@ -23,7 +23,8 @@ void rt_terminal_capture_errors(struct rt_buf *text);
 void rt_terminal_erase_line(void);
 
 // Asks for a line at the terminal of the process, without echo. An interrupt leaves the terminal as
-// it was, if all other threads block signals. RT_ENOTFOUND: the process has no terminal.
+// it was, if all other threads block signals. Fails with RT_ENOTFOUND if the process has no
+// terminal.
 rt_err rt_terminal_ask_secret(const char *prompt, struct rt_buf *line, struct rt_why *why);
 
 #endif

@@ -12,11 +12,11 @@
 
 struct rt_machine;
 
-// Converts bytes that the caller has read, in place. RT_EINVAL: they do not convert, or contain a
-// NUL; `text` is unchanged then.
+// Converts bytes that the caller has read, in place. Fails with RT_EINVAL if they do not convert,
+// or contain a NUL; `text` is unchanged then.
 rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why);
-// The same for a file with a payload in each line. Unless it is marked as UTF-16, NULs and bytes
-// that are not UTF-8 stay as they are.
+// Like rt_text_decode, for a file with a payload in each line. Unless it is marked as UTF-16, NULs
+// and bytes that are not UTF-8 stay as they are.
 rt_err rt_text_decode_payloads(struct rt_buf *lines, struct rt_why *why);
 
 // Whether the bytes begin with a byte order mark. For files that may also be binary, as DER is.

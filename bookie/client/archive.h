@@ -18,7 +18,8 @@
 
 bool ledger_is_archived(const struct proto_ledger_metadata *metadata);
 struct rt_bytes ledger_archive_note(const struct proto_ledger_metadata *metadata);
-// Makes the metadata those of an archived ledger with this end. `note` is borrowed. Pure.
+// Changes `metadata` to describe an archived ledger with these `entries` and `length`. `note` is
+// borrowed. Pure.
 void ledger_archive_describe(struct proto_ledger_metadata *metadata, int64_t entries,
                              int64_t length, struct rt_bytes note, struct rt_arena *arena);
 
@@ -30,25 +31,28 @@ struct ledger_archive {
 };
 void ledger_archive_answer(struct ledger_read *range);
 
-// NULL, as at first: reads of archived ledgers fail with RT_EUNREACHABLE.
+// Sets the archive that serves archived ledgers. While it is NULL, the initial value, reads of them
+// fail with RT_EUNREACHABLE.
 void ledger_client_set_archive(struct ledger_client *client, struct ledger_archive *archive);
 struct ledger_archive *ledger_client_archive(const struct ledger_client *client);
 
-// FILLING. The metadata name the bookies only after each has stored all its entries. Of several
-// fills of one ledger, only the last to begin can succeed.
+// FILLING: copying an archived ledger to bookies. The bookies become its ensemble only after each
+// has stored all its entries. Of several fills of one ledger, only the last to begin can succeed.
 struct ledger_fill {
     // Set by the caller.
     int64_t ledger;
-    // The fill fails with RT_ENOSPACE if a bookie would be fuller than this with the whole ledger
-    // and the bytes that `booked` returns: those of other fills that it may not show yet.
+    // The fill fails with RT_ENOSPACE if a bookie's disk usage would exceed `disk_percent`,
+    // counting the whole ledger and the bytes that `booked` returns: those of other fills, which
+    // the bookie may not report yet.
     unsigned disk_percent;
     uint64_t (*booked)(struct ledger_fill *fill);
-    // Is told the bytes of each round, and returns how long the next round has to wait.
+    // Called with the bytes of each round. Returns how long the next round has to wait.
     uint64_t (*pause_ns)(struct ledger_fill *fill, size_t bytes);
     struct ledger_shape shape;  // the least
     // Returns further replicas that the ledger gets if there are bookies for them.
     struct ledger_preference (*preference)(struct rt_bytes note);
-    // RT_OK: the ledger is not archived any more, or does not exist. After an error, try again.
+    // Called with RT_OK if the ledger is no longer archived or does not exist. After an error,
+    // retry.
     void (*done)(struct ledger_fill *fill, rt_err err);
     // ----
     int64_t length;  // of the ledger, once the bookies have had room for it; before that 0
@@ -58,7 +62,7 @@ struct ledger_fill {
     struct ledger_filling *state;  // private
 };
 void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill);
-// `done` is not called, and the fill may be freed at once.
+// Abandons the fill: `done` is not called, and the fill may be freed at once.
 void ledger_fill_abandon(struct ledger_fill *fill);
 
 #endif

@@ -14,13 +14,14 @@ struct ledger_cut_end {
 // Holds back the bookies' answers to adds, as a slow network would. The caller resumes before it
 // closes the client.
 void ledger_client_pause(struct ledger_client *client);
-// Returns false if an add has completed during the pause, as after a change of an ensemble. Ends
-// from the start of the pause are then outdated.
+// Ends the pause. Returns false if an add has completed during it, as after an ensemble change.
+// Ledger ends taken at the start of the pause are then outdated.
 bool ledger_client_resume(struct ledger_client *client);
 
 // Appends a struct ledger_cut_end for each open ledger that this client writes.
 void ledger_client_ends(const struct ledger_client *client, struct rt_buf *ends);
-// The same, but only for the ledgers that were created or have grown since the last call.
+// Like ledger_client_ends, but only for the ledgers that were created or have grown since the last
+// call.
 void ledger_client_take_grown(struct ledger_client *client, struct rt_buf *ends);
 
 enum ledger_growth {

@@ -4,7 +4,7 @@
 #include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
 
-// Lies in the arena of `open`.
+// Allocated in the arena of `open`.
 struct opening {
     struct ledger_open *open;
     struct ledger_store_op op;
@@ -27,8 +27,9 @@ static bool has_identity(const struct proto_ledger_metadata *stored,
            stored->digest == wanted->digest && rt_bytes_equal(stored->password, wanted->password);
 }
 
-// A segment that begins behind the next entry has nothing of the copy, and the writer must continue
-// with the bookies of the segment before it.
+// Changes the metadata to take over the copy. Drops segments that begin after the next entry: they
+// hold nothing of the copy, and the writer must continue with the bookies of the segment before
+// them.
 static rt_err takeover_apply(struct ledger_update *update) {
     const struct opening *self = rt_container_of(update, struct opening, update);
     struct proto_ledger_metadata *next = &update->next;
@@ -69,7 +70,8 @@ static void on_read(struct ledger_store_op *op, rt_err err) {
     ledger_update_start(&self->update, open->ledger);
 }
 
-// Old formats name no digest type. The original may be an archived ledger, or a copy itself.
+// Builds the metadata of a copy from those of the original, which may be an archived ledger or a
+// copy itself, and in an old format names no digest type.
 static struct proto_ledger_metadata metadata_of(const struct ledger_copy *copy, uint64_t token,
                                                 struct rt_arena *arena) {
     const struct proto_ledger_metadata *original = copy->original;

@@ -32,8 +32,8 @@
 
 struct ledger_copy {
     const struct proto_ledger_metadata *original;  // its state and ensembles are ignored
-    // The id, the last entry to keep, whose add has completed, and the length up to it. -1 and 0:
-    // none.
+    // The ledger id, the last entry to keep (its add must have completed), and the length up to
+    // that entry. Entry -1 and length 0 keep nothing.
     struct ledger_cut_end end;
     struct ledger_shape shape;  // of a new copy, the least
     struct ledger_preference preference;
@@ -50,7 +50,7 @@ struct ledger_copy {
 void ledger_copy_open(struct ledger_client *client, struct ledger_open *open,
                       const struct ledger_copy *copy, ledger_open_done_fn *done);
 
-// As ledger_append. RT_EINVAL: `entry` does not follow the last one.
+// Like ledger_append. Fails with RT_EINVAL if `entry` does not follow the last one.
 rt_err ledger_copy_append(struct ledger *ledger, struct ledger_add *add, int64_t entry,
                           struct rt_slice payload, ledger_add_done_fn *done);
 

@@ -1,5 +1,5 @@
-// Copies an archived ledger to bookies: asks them for their room, names them in the metadata,
-// writes the entries in rounds, and makes them the ensemble.
+// Copies an archived ledger to bookies: asks them for their free disk space, names them in the
+// metadata, writes the entries in rounds, and makes them the ensemble.
 #include "bookie/client/archive.h"
 #include "bookie/client/ledger_internal.h"
 
@@ -42,7 +42,8 @@ static void filling_end(struct ledger_filling *self, rt_err err) {
     ledger_client_drop(client);
 }
 
-// Ends the fill after an error, or if it was abandoned. RT_ENOTFOUND: the ledger was deleted.
+// Ends the fill and returns true after an error, or if it was abandoned. RT_ENOTFOUND counts as
+// success: the ledger was deleted.
 static bool has_ended(struct ledger_filling *self, rt_err err, const char *step) {
     self->is_at_store = false;
     if (self->fill && !err) return false;
@@ -107,7 +108,8 @@ static void on_added(struct bookies_op *op, enum bookies_result result,
     bookies_await_room(self->client->options.bookies, op, self->bookies[add->slot], on_room);
 }
 
-// As a recovery's add, since a bookie may have fenced the ledger after an earlier fill.
+// Sends the entry as a recovery add, since a bookie may have fenced the ledger after an earlier
+// fill.
 static void add_send(struct fill_add *add) {
     const struct ledger_filling *self = add->filling;
     const struct ledger *ledger = self->ledger;
@@ -134,7 +136,8 @@ static void on_round_read(struct ledger_read *read, rt_err err) {
     struct ledger_filling *self = rt_container_of(read, struct ledger_filling, read);
     if (err || !self->fill) ledger_read_fini(read);
     if (err && self->fill) self->fill->is_unread = err == RT_EUNREACHABLE;
-    // Only the metadata can say that the ledger is gone: the next fill asks them.
+    // Reports every read error as RT_EUNREACHABLE: only the metadata can say that the ledger is
+    // gone, and the next fill reads them.
     if (has_ended(self, err ? RT_EUNREACHABLE : RT_OK, "reading the backup")) return;
     self->unanswered = read->count * self->shape.write_quorum;
     struct fill_add *add = self->adds = rt_alloc_zero(self->unanswered, sizeof(*add));
@@ -179,7 +182,8 @@ static void room_judge(struct ledger_filling *self) {
     metadata_write(self, on_named);
 }
 
-// A bookie that is in doubt about its data tells of no disk.
+// Handles a bookie's reply about its disk space. A bookie that is in doubt about its data reports
+// no disk, and counts as unreachable.
 static void on_space(struct bookies_op *op, enum bookies_result result,
                      const struct bookies_answer *answer) {
     const struct fill_add *ask = rt_container_of(op, struct fill_add, op);
@@ -253,7 +257,8 @@ void ledger_fill_start(struct ledger_client *client, struct ledger_fill *fill) {
                       on_metadata);
 }
 
-// The client may be closed before the last request has ended, so the ledger leaves its list.
+// Removes the ledger from the client's list at once, because the client may be closed before the
+// last request has ended.
 void ledger_fill_abandon(struct ledger_fill *fill) {
     fill->state->fill = NULL;
     if (fill->state->ledger) rt_list_remove(&fill->state->ledger->link);

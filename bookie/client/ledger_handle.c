@@ -56,7 +56,8 @@ void ledger_hold(struct ledger *ledger) {
     ledger->holds++;
 }
 
-// An ensemble change holds the ledger, so no successors are left.
+// Frees the writer's state. An ensemble change holds a reference to the ledger, so no replacement
+// bookies are left to free.
 static void writer_free(struct ledger *ledger) {
     for (unsigned i = 0; i < ledger->writer->options.shape.ensemble_size; i++)
         rt_free(ledger->ensemble[i]);

@@ -13,7 +13,7 @@ static struct bookie_racks *racks_of(struct ledger_topology *topology) {
 
 // LOOKING UP
 
-// "host" of "host:port", or all of it.
+// Returns the "host" of "host:port", or the whole address if it has no port.
 static struct rt_bytes host_of(struct rt_bytes address) {
     size_t size = address.size;
     while (size > 0 && address.data[size - 1] != ':') size--;
@@ -90,13 +90,13 @@ static void racks_were_read(struct meta_record_op *op, rt_err err) {
     size_t count = 0;
     racks->is_reading = false;
     if (err == RT_ECANCELED || racks->is_stopped) return;
-    // A node that does not exist has no watch, so it is read again after some time.
+    // A node that does not exist has no watch, so a timer reads it again.
     if (err || racks->reads_again)
         rt_timer_backoff(&racks->again, RT_RETRY_LONG, racks->reads_again ? 0 : 1);
     if (err && err != RT_ENOTFOUND) {
         rt_log_warn("bookies", "the racks of bookies cannot be read path=%s err=%s", racks->path,
                     rt_err_name(err));
-        // Without permission to read them, the cluster has no racks for this process.
+        // If this process may not read the racks, it goes on as if the cluster had none.
         if (err == RT_EACCESS && !racks->is_ready) ready_set(racks);
         return;
     }

@@ -21,8 +21,9 @@ struct bookie_rack {
 rt_err bookie_racks_decode(struct rt_bytes json, struct rt_arena *arena, struct bookie_rack **racks,
                            size_t *count);
 
-// The isolation groups that Pulsar's brokers store with the ledgers of a namespace, in the custom
-// metadata BOOKIE_ISOLATION_KEY. NULL: none. The texts are allocated in the arena.
+// Decodes the isolation groups that Pulsar's brokers store with the ledgers of a namespace, in the
+// custom metadata BOOKIE_ISOLATION_KEY. A result is NULL if there are none. The texts are allocated
+// in the arena.
 #define BOOKIE_ISOLATION_KEY "EnsemblePlacementPolicyConfig"
 rt_err bookie_isolation_decode(struct rt_bytes json, struct rt_arena *arena, const char **groups,
                                const char **secondary);
@@ -52,8 +53,8 @@ void bookie_racks_open(struct bookie_racks *racks, struct rt_loop *loop,
 // To be called before the old client is closed, because the watch belongs to its session. Reads the
 // record again if is_new says that there is a new session.
 void bookie_racks_session_changed(struct bookie_racks *racks, struct meta_client *old, bool is_new);
-// To be called before the records are closed; bookie_racks_fini follows when they are. client may
-// be NULL.
+// Call this before the records are closed, and bookie_racks_fini once they are. `client` may be
+// NULL.
 void bookie_racks_stop(struct bookie_racks *racks, struct meta_client *client);
 void bookie_racks_fini(struct bookie_racks *racks);
 

@@ -19,9 +19,11 @@ bool bookies_is_slow(const struct bookies *bookies, struct rt_bytes bookie);
 bool bookies_any_is_slow(const struct bookies *bookies);
 
 bool bookies_is_silent(const struct bookies *bookies, struct rt_bytes bookie);
-// Silent or quarantined: chosen for an ensemble only if the others do not suffice.
+// Returns whether the bookie is unresponsive or quarantined. Such a bookie is chosen for an
+// ensemble only if the others do not suffice.
 bool bookies_is_last_resort(const struct bookies *bookies, struct rt_bytes bookie);
-// Keeps one request under way to each registered bookie that is silent. False: there is none.
+// Keeps one request in flight to each registered bookie that is unresponsive. Returns false if
+// there is no such bookie.
 bool bookies_probe_silent(struct bookies *bookies);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "bookie/client/ledger.h"
 
-// Asks each registered bookie, unless an earlier request to it is in flight.
+// Asks each registered bookie for its disk space, unless an earlier request to it is in flight.
 void ledger_client_ask_space(struct ledger_client *client);
 
 struct ledger_disk {
@@ -17,8 +17,9 @@ struct ledger_disk {
 // Returns the registered bookie whose disks were the fullest in the last answers.
 struct ledger_disk ledger_client_fullest(struct ledger_client *client);
 
-// The same two for the bookies to which a ledger is written now. A bookie that has failed to answer
-// does not count. The second returns false while an answer is awaited.
+// Like ledger_client_ask_space and ledger_client_fullest, but for the bookies to which a ledger is
+// written now. A bookie that has failed to reply does not count. ledger_fullest returns false while
+// a reply is pending.
 void ledger_ask_space(struct ledger *ledger);
 bool ledger_fullest(const struct ledger *ledger, struct ledger_disk *fullest);
 

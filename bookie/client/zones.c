@@ -12,7 +12,8 @@ static struct rt_bytes zone_name(struct ledger_topology *topology, struct rt_byt
     return end ? RT_BYTES(location.data, (size_t)(end - location.data)) : location;
 }
 
-// Looking a location up walks the whole record, which is too much for each request.
+// Returns the peer's zone. It is cached, because looking up a location walks the whole record,
+// which is too slow for each request.
 enum bookies_zone bookies_peer_zone(struct bookies_peer *peer) {
     const struct bookies *bookies = peer->bookies;
     uint64_t now = rt_loop_now(bookies->loop);

@@ -17,7 +17,8 @@ struct bookies_traffic {
     uint64_t sent[BOOKIES_ZONES], received[BOOKIES_ZONES];  // bytes of requests and answers
 };
 
-// Without this call all zones are unknown. Borrows both until the bookies are closed.
+// Sets the topology and this process's host, which determine the zones. Without this call all zones
+// are unknown. Both are borrowed until the bookies are closed.
 void bookies_locate(struct bookies *bookies, struct ledger_topology *topology, const char *host);
 // Whether the bookie is in this zone, registered and not quarantined.
 bool bookies_is_near(struct bookies *bookies, struct rt_bytes bookie);

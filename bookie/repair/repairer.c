@@ -97,7 +97,8 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
     const struct rt_bytes *ensemble = metadata->segments[repairer->segment].bookies;
     struct segment_copy *copy = &repairer->copy;
     const struct bookie_repair_request *repair_request = repairer->repair_request;
-    // Usually the first entry exists nowhere, so the reads begin with one.
+    // When catching up, reads only one entry at first, because usually no replica has even that
+    // one.
     if (repair_request->catches_up && (uint64_t)(last - first) > repair_request->entries)
         last = first + (int64_t)repair_request->entries;
     uint64_t sources = 0;
@@ -132,8 +133,8 @@ static bool is_wanted(struct ledger_repairer *repairer, unsigned slot, int64_t e
 }
 
 // Finds the next run of missing entries from repairer->next on. Entries that other bookies store do
-// not interrupt a run. False: there is none up to `end`, or CHECK_MAX entries were checked in this
-// turn.
+// not interrupt a run. Returns false if there is none up to `end`, or if CHECK_MAX entries were
+// checked in this turn.
 static bool run_find(struct ledger_repairer *repairer, unsigned slot, int64_t end, int64_t *last) {
     const struct ledger_shape shape = ledger_shape_of(repairer->metadata);
     int64_t stop = end - repairer->next >= CHECK_MAX ? repairer->next + CHECK_MAX - 1 : end;
@@ -169,7 +170,8 @@ static void repair_continue(struct ledger_repairer *repairer) {
     finish(repairer, repairer->has_lost ? RT_ENOTFOUND : repairer->is_cut ? RT_EAGAIN : RT_OK);
 }
 
-// The limit keeps the copy from following a running writer to the end of its ledger.
+// Sets the range of entries for catching up. CATCH_UP_MAX keeps the copy from following a running
+// writer to the end of its ledger.
 static void catch_up_range_set(struct ledger_repairer *repairer) {
     int64_t last = proto_bk_entry_groups_last(&repairer->present);
     if (last < repairer->complete) last = repairer->complete;
@@ -278,7 +280,8 @@ static void on_pause(struct rt_timer *timer) {
         rt_timer_after(timer, SOON_MS * RT_NS_PER_MS);
 }
 
-// Version 2 of the protocol reports "unknown ledger state" as an I/O error.
+// Uses only version 3 of the bookie protocol, because version 2 reports "unknown ledger state" as
+// an I/O error.
 static rt_err access_open(struct ledger_repairer *repairer) {
     const struct ledger_access_options options = {.servers = repairer->options.servers,
                                                   .root = repairer->options.root,

@@ -11,13 +11,13 @@
 
 struct broker_config;
 
-// The errors are RT_EUNSUPPORTED if authorization is off, and otherwise RT_EINVAL. `why` is for the
-// client.
+// These checks fail with RT_EUNSUPPORTED if authorization is off, and otherwise with RT_EINVAL.
+// `why` is for the client.
 
 rt_err broker_rules_are_admitted(const struct broker_config *config, struct rt_why *why);
 rt_err broker_grants_are_admitted(const struct broker_config *config, struct rt_why *why);
 
-// For a rule that broker_rule_check has accepted. It looks only at the rule.
+// Checks whether a rule that broker_rule_check has accepted can ever match. Looks only at the rule.
 rt_err broker_rule_can_match(struct rt_bytes principal, const struct broker_rule *rule,
                              struct rt_why *why);
 rt_err broker_rules_admit(const struct broker_config *config, const struct broker_rules *rules,

@@ -23,8 +23,8 @@ enum broker_audit_kind {
 // client, but never a password, a token, a hash or the body of a request.
 struct broker_audit_event {
     enum broker_audit_kind kind;
-    // The role of the client. After a failed login only the name of a user that exists, because
-    // people type passwords in the place of the name.
+    // The role of the client. After a failed login it is set only if the user exists, because
+    // people type passwords in place of the name.
     const char *user;
     const char *proxy;         // the role of a proxy that acts for the client
     const char *peer;          // "host:port"
@@ -36,7 +36,8 @@ struct broker_audit_event {
     const char *failure;       // why a change failed or may have failed; NULL: it was made
 };
 
-// Never blocks. Without an audit log it does nothing, and beyond the budget it only counts.
+// Logs an audit event, and never blocks. Without an audit log it does nothing, and beyond the
+// budget it only counts the event.
 void broker_audit(const struct broker_auth *auth, const struct broker_audit_event *event);
 
 #endif

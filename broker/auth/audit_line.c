@@ -6,7 +6,8 @@
 #include "runtime/text/time_text.h"
 #include "runtime/utf8.h"
 
-// The reserve is for the names of the members that follow a text, and for their first characters.
+// RESERVE_SIZE bytes of a line are kept for the names and first characters of the JSON members that
+// follow a text.
 enum { RESERVE_SIZE = 160, GAP_SIZE_MAX = 512, SHARE_NAME_SIZE_MAX = 256 };
 
 const char *audit_kind_name(enum broker_audit_kind kind) {
@@ -20,7 +21,8 @@ static struct rt_bytes bytes_or_empty(const char *text) {
 
 // LINES
 
-// A text takes half of the room that is left at most, so that a long one hides no other.
+// Appends a JSON member. Its text takes at most half of the space that is left, so that a long text
+// hides no other.
 static void member_print(struct rt_buf *out, size_t end, const char *name, struct rt_bytes text) {
     if (!text.size) return;
     rt_buf_print(out, ",\"%s\":\"", name);
@@ -74,7 +76,7 @@ static struct rt_bytes share_name(struct rt_bytes name) {
     return name.size ? name : RT_BYTES_LITERAL("");
 }
 
-// A client is its role, or its host as long as it has proven none.
+// Returns the name that identifies the client: its role, or its host if it has not authenticated.
 static struct rt_bytes client_of(const struct broker_audit_event *event) {
     struct rt_bytes peer = bytes_or_empty(event->peer);
     if (event->user && event->kind != BROKER_AUDIT_LOGIN_FAILED) return rt_bytes_of(event->user);
@@ -109,7 +111,8 @@ bool audit_budget_admit(struct audit_budget *budget, const struct broker_audit_e
         return false;
     }
     budget->left--;
-    // Before a login, a client can name any tenant.
+    // A failed login is not charged to a tenant, because before a login a client can name any
+    // tenant.
     if (event->kind != BROKER_AUDIT_LOGIN_FAILED) share_charge(&budget->tenants, tenant_name);
     share_charge(&budget->clients, client_name);
     return true;

@@ -14,9 +14,9 @@ void audit_line_print(const struct broker_audit_event *event, uint64_t wall_ms, 
 void audit_gap_print(enum broker_audit_kind kind, struct rt_bytes tenant, uint64_t count,
                      uint64_t wall_ms, struct rt_buf *out);
 
-// The budget of one kind of event for some seconds. A tenant gets a line while it has had fewer
-// than remain, and a client while it has had fewer than half of these. So however many flood the
-// log at the same time, a part of the budget remains for the quiet ones.
+// The budget of lines for one kind of event over some seconds. A tenant gets a line while it has
+// used fewer than `left`, and a client while it has used fewer than half of `left`. So however many
+// flood the log at once, some budget remains for the quiet ones.
 struct audit_budget {
     uint64_t left;
     uint64_t left_out;  // events that count for no tenant
@@ -26,7 +26,7 @@ struct audit_budget {
         char name[];
     } * tenants, *clients;  // only those with a line, which bounds the tables
 };
-// Returns false after counting the event as left out.
+// Returns whether the event gets a line. If not, counts it as left out.
 bool audit_budget_admit(struct audit_budget *budget, const struct broker_audit_event *event);
 void audit_budget_fini(struct audit_budget *budget);  // leaves it zeroed
 

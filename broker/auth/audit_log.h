@@ -1,4 +1,4 @@
-// The life of the audit log (audit.h). Private to broker/auth.
+// Opens, feeds and closes the audit log (audit.h). Private to broker/auth.
 #ifndef GEMINGA_BROKER_AUTH_AUDIT_LOG_H
 #define GEMINGA_BROKER_AUTH_AUDIT_LOG_H
 

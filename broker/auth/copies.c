@@ -17,7 +17,8 @@ static bool is_denied(const struct broker_subject *subject, const struct broker_
     return topic && broker_rules_ask(subject, &access_request).verdict == BROKER_RULES_DENY;
 }
 
-// Leaves `rules` as it is if the principal has none. Returns false if they are not known.
+// Looks up the principal's rules, and leaves `rules` unchanged if it has none. Returns false if
+// they are not known.
 static bool rules_find(const struct broker_table *table, const char *principal,
                        const struct broker_rules **rules) {
     const struct broker_entry *entry = NULL;
@@ -35,7 +36,8 @@ static bool host_stays_denied(const struct copy *copy, const struct broker_rules
             is_denied(&at_target, copy->target));
 }
 
-// Tries each host that a Deny names, and a multicast address for all other hosts.
+// Returns whether the principal stays denied at the target from every host. Tries each host that a
+// Deny names, and a multicast address that stands for all other hosts.
 static bool principal_stays_denied(const struct copy *copy, const char *principal) {
     const struct broker_rules *rules = NULL;
     struct rt_ip other;
@@ -67,7 +69,8 @@ bool broker_copy_keeps_denials(const struct broker_auth *auth, struct rt_bytes s
     if (copy.target && broker_tables_get(by.tables, BROKER_TABLE_RULES, broker_name_namespace(&to),
                                          &copy.target_table))
         return false;
-    // Without these rules fewer clients count as denied at the target, which is the safe side.
+    // A failure is ignored: without these rules fewer clients count as denied at the target, which
+    // is the safe side.
     (void)rules_find(copy.target_table, BROKER_PRINCIPAL_EVERYBODY, &copy.everybody);
     for (void *at = json_object_iter(deniers); at; at = json_object_iter_next(deniers, at)) {
         const char *name = json_object_iter_key(at);

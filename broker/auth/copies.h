@@ -8,9 +8,9 @@
 
 struct broker_auth;
 
-// Whether each client that a Deny keeps from reading `source` is also kept from reading `target`.
-// Both are full names. An empty `target` is a place that no Deny can close. It is
-// false while the rules are not known, and holds until their generation changes.
+// Returns whether each client that a Deny keeps from reading `source` is also kept from reading
+// `target`. Both are full names. An empty `target` is a destination that no Deny can protect. The
+// result is false while the rules are not known, and is valid until their generation changes.
 bool broker_copy_keeps_denials(const struct broker_auth *auth, struct rt_bytes source,
                                struct rt_bytes target);
 

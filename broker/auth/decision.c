@@ -26,7 +26,7 @@ static struct party party_of(const struct broker_asking *asking, size_t i) {
     return (struct party){asking->roles[i], i ? lists->proxy : lists->client, lists->host};
 }
 
-// Gives the role itself, then those of the list.
+// Yields the party's next role: first its own, then those of the list.
 static bool role_next(struct party *rest, struct rt_bytes *role) {
     if (!rest->role) return broker_role_list_next(&rest->list, role);
     *role = rt_bytes_of(rest->role);
@@ -54,7 +54,8 @@ rt_err broker_superuser_find(const struct broker_authority *by, const char *role
 
 // THE RULES OF A ROLE
 
-// Returns the role's principal; empty: it has none, as the roles "*" and "ANONYMOUS".
+// Returns the role's principal, or an empty text if it has none, like the roles "*" and
+// "ANONYMOUS".
 static struct rt_bytes principal_of(struct rt_bytes role, char room[BROKER_PRINCIPAL_SIZE_MAX]) {
     struct rt_writer w = rt_writer_over(room, BROKER_PRINCIPAL_SIZE_MAX);
     rt_write_bytes(&w, RT_BYTES_LITERAL(BROKER_PRINCIPAL_PREFIX));
@@ -134,7 +135,8 @@ static struct broker_ruling tenant_denial_find(const struct broker_authority *by
     return ruling;
 }
 
-// AMQP asks only for the denials on the topic of a queue, and checks each of its own letters.
+// Skips origins marked is_in_letters for AMQP, which asks only for the denials on the topic of a
+// queue and checks each of its own dead letters itself.
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
                                            const struct broker_access_request *access_request) {
@@ -194,17 +196,18 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
             if (broker_rule_index_may_deny(by->index, principal_of(role, room))) return true;
         }
     }
-    // A Deny for all clients costs other tenants nothing. Their shadows end with the creator's
-    // right.
+    // Checks only the topic's own tenant, so that a Deny for all clients costs other tenants
+    // nothing. Their shadow topics end when their creator loses the right.
     return broker_rule_index_may_deny(by->index, asking->access_request->topic->tenant);
 }
 
 // ONE ROLE
 
-// Entries of system topics, such as policies, take effect without the checks of the admin API. So
-// besides superusers only the named replicators of other clusters may write them. Without its
-// compaction, a system topic loses policies that only superusers may change. Delayed messages
-// reach their topic with the broker's rights, and are checked for that topic when they are sent.
+// Returns whether the request is barred because it concerns a system topic. Their entries, such as
+// policies, take effect without the admin API's checks, so besides superusers only the named
+// replicators of other clusters may write them. Without its compaction, a system topic loses
+// policies that only superusers may change. Delayed messages reach their topic with the broker's
+// rights, and are checked for that topic when they are sent.
 static bool is_protected(const struct broker_config *config, const char *role,
                          const struct broker_access_request *access_request) {
     const char *replicators = config->replicator_roles;
@@ -223,7 +226,7 @@ static struct broker_decision decided(rt_err err, enum broker_ground ground,
     return (struct broker_decision){.err = err, .ground = ground, .ruling = ruling};
 }
 
-// Returns whether the ruling ends the decision.
+// Sets `decision` and returns true if the ruling is a Deny or the rules are not known.
 static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *decision) {
     if (ruling.verdict == BROKER_RULES_DENY)
         *decision = decided(RT_EACCESS, BROKER_BY_RULE, ruling);
@@ -232,8 +235,8 @@ static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *
     return ruling.verdict >= BROKER_RULES_DENY;
 }
 
-// A grant stands for every group and transactional id that no ACL gives to a principal.
-// role_decide then asks for its owner.
+// Decides by Pulsar's grants. A grant covers every group and transactional id that no ACL gives to
+// a principal. role_decide then checks the owner of that name.
 static struct broker_decision grants_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role,
                                             const struct broker_access_request *access_request) {
@@ -269,8 +272,8 @@ static struct broker_decision request_decide(const struct broker_authority *by,
     return grants_decide(by, asking, role, access_request);
 }
 
-// A producer that has a subscription created needs the right to consume it. The subscription of a
-// share group needs the right on that group, by whichever protocol it is reached.
+// A producer that asks for a subscription to be created needs the right to consume it. A share
+// group's subscription needs the right on that group, whichever protocol reaches it.
 static struct broker_decision rights_decide(const struct broker_authority *by,
                                             const struct broker_asking *asking, const char *role) {
     const struct rt_bytes subscription = asking->access_request->subscription;
@@ -294,7 +297,8 @@ static struct broker_decision rights_decide(const struct broker_authority *by,
     return next.err ? next : first;
 }
 
-// An ACL for a name opens it to other roles than its owner; one for a topic does not.
+// Checks that the role owns the name, or that an ACL for that name allows it. An ACL for a topic
+// does not suffice.
 static rt_err owner_check(const struct broker_authority *by, const struct broker_asking *asking,
                           const char *role, const struct broker_owned *owned) {
     const struct broker_name_owner *owner = NULL;
@@ -312,7 +316,8 @@ static rt_err owner_check(const struct broker_authority *by, const struct broker
                                                                                : RT_EACCESS;
 }
 
-// As with closed subscriptions, any group of the namespace counts, whichever topics it reads.
+// Runs owner_check for every group of the namespace. As with closed subscriptions, it does not
+// matter which topics a group reads.
 static rt_err group_owners_check(const struct broker_authority *by,
                                  const struct broker_asking *asking, const char *role) {
     struct broker_owned owned = {
@@ -333,7 +338,8 @@ static rt_err group_owners_check(const struct broker_authority *by,
     return err == RT_EACCESS ? err : RT_EUNREACHABLE;
 }
 
-// A proxy, whose asking has no client, owns nothing.
+// Decides for one role: first its rights, then ownership. The owner check is skipped for a proxy,
+// whose `asking` has no client role: it owns nothing.
 static struct broker_decision role_decide(const struct broker_authority *by,
                                           const struct broker_asking *asking, const char *role) {
     const struct broker_decision decision = rights_decide(by, asking, role);
@@ -357,7 +363,8 @@ static struct broker_decision role_decide(const struct broker_authority *by,
 static struct broker_ruling party_ruling(const struct broker_authority *by, struct party party,
                                          const struct broker_access_request *access_request,
                                          struct rt_bytes *role) {
-    // As with grants, the role that only names a client with a list has no rights of its own.
+    // As with grants, if the client has a list of roles, its own role only names it and gives no
+    // rights.
     bool counts = !party.list;
     struct broker_ruling result = {.verdict = BROKER_RULES_SILENT};
     while (role_next(&party, role)) {
@@ -369,7 +376,7 @@ static struct broker_ruling party_ruling(const struct broker_authority *by, stru
     return result;
 }
 
-// Roles do not add up: one of them has the permission by itself.
+// Decides for a list of roles. Rights do not add up: a single role must have the whole permission.
 static struct broker_decision list_decide(const struct broker_authority *by,
                                           const struct broker_asking *asking, struct party party) {
     struct broker_decision result = {.err = RT_EACCESS, .role = rt_bytes_of(party.role)};
@@ -438,7 +445,7 @@ struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
     return result;
 }
 
-// Rules that cannot be read may deny it, so they count as a Deny here.
+// Rules that cannot be read may deny the action, so they count as a Deny here.
 bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
                             enum broker_action action, struct rt_bytes topic) {
     struct broker_name name;
@@ -447,7 +454,7 @@ bool broker_topic_is_denied(const struct broker_authority *by, struct broker_ask
            broker_decide_by_rules(by, &client).verdict >= BROKER_RULES_DENY;
 }
 
-// THE GROUND FOR PEOPLE
+// THE GROUND FOR PEOPLE: the reason for a decision, as text
 
 static void grant_print(const struct broker_authority *by, const struct broker_asking *asking,
                         const char *role, struct rt_buf *out) {

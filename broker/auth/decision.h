@@ -10,7 +10,7 @@ struct broker_config;
 struct broker_rule_index;
 struct broker_tables;
 
-// What a broker decides with.
+// The data on which a broker bases its authorization decisions.
 struct broker_authority {
     const struct broker_config *config;
     const struct broker_tables *tables;
@@ -36,7 +36,7 @@ enum broker_ground {
     BROKER_BY_GRANT
 };
 
-// Borrows from the asking, and from rules that are valid in this turn of the loop.
+// Borrows from the broker_asking, and from rules that are valid in this turn of the loop.
 struct broker_decision {
     rt_err err;  // RT_EACCESS: it is refused. Other errors: the rules are not known.
     enum broker_ground ground;
@@ -46,31 +46,32 @@ struct broker_decision {
 
 struct broker_decision broker_decide(const struct broker_authority *by,
                                      const struct broker_asking *asking);
-// The part of it that needs no records. A superuser gets BROKER_RULES_ALLOW.
+// The step of broker_decide that needs no metadata records. A superuser gets BROKER_RULES_ALLOW.
 struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
                                             const struct broker_asking *asking);
 // Whether a rule denies the action on the topic with this full name. `client` needs no request.
 bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
                             enum broker_action action, struct rt_bytes topic);
-// Appends the ground for people, in one line.
+// Appends the reason for the decision as one human-readable line.
 void broker_decision_print(const struct broker_authority *by, const struct broker_asking *asking,
                            const struct broker_decision *decision, struct rt_buf *out);
 
 // Finds a superuser among the role and its list, by the configuration and, with `counts_users`, by
-// the users of the cluster. RT_ENOTFOUND: there is none. Other errors: the users are not known.
+// the users of the cluster. Fails with RT_ENOTFOUND if there is none, and with other errors if the
+// users are not known.
 rt_err broker_superuser_find(const struct broker_authority *by, const char *role, const char *list,
                              bool counts_users, struct rt_bytes *found);
 // Finds the rules of "tenant/namespace" for a role. After an error nothing is known.
 rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
                            struct rt_bytes role, struct broker_subject *subject);
-// Whether the request is to read a topic with dead letters of one that the role is denied
-// (origins.h). Of `client` only the host counts. The verdict is BROKER_RULES_SILENT, _DENY or
+// Checks whether the request reads a topic that holds dead letters from a topic denied to the role
+// (origins.h). Only the host of `client` is used. The verdict is BROKER_RULES_SILENT, _DENY or
 // _UNKNOWN.
 struct broker_ruling broker_origins_ruling(const struct broker_authority *by, struct rt_bytes role,
                                            const struct broker_subject *client,
                                            const struct broker_access_request *access_request);
-// Whether the request is to read a topic, and an ACL of any namespace may deny the client one. Then
-// the topic must not be a shadow of a denied one.
+// Returns whether the request reads a topic, and an ACL of any namespace may deny the client some
+// topic. If so, the requested topic must not be a shadow of a denied one.
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking);
 
 #endif

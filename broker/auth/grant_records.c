@@ -13,7 +13,8 @@ struct grant_record {
     UT_hash_handle hh;
     json_t *parsed;
     size_t bytes;
-    // Together these name one version: a record that is created again begins at version 0.
+    // These three members identify one version together, because a record that is created again
+    // begins at version 0.
     int32_t version;
     int64_t made_zxid, made_ms;
     char path[];

@@ -9,7 +9,8 @@
 #include "runtime/digest/sha256.h"
 #include "runtime/text/base64.h"
 
-// A loop has one thread for its checks. Each of these limits takes about a quarter of a second.
+// Limits on the cost of a hash, because a loop has one thread for its password checks. A hash at
+// either maximum takes about a quarter of a second.
 enum { BCRYPT_COST_MIN = 4, BCRYPT_COST_MAX = 12, ROUNDS_MAX = 250000 };
 enum { HASH_BYTES_MAX = 2048, RABBIT_SALT_SIZE = 4, SHA1_SIZE = 20, SHA512_SIZE = 64 };
 enum { DES_SIZE = 13, BCRYPT_SUM_SIZE = 53, CRYPT_SALT_MAX = 16 };
@@ -64,7 +65,7 @@ static bool is_crypt_text(struct rt_bytes text, size_t size_min, size_t size_max
     return text.size >= size_min && text.size <= size_max;
 }
 
-// Returns how many bytes a text in padded Base64 has. 0: it is no such text.
+// Returns the decoded size of a text in padded Base64, or 0 if it is not such a text.
 static size_t base64_size(struct rt_bytes text) {
     size_t digits = text.size;
     while (digits && text.size - digits < 2 && text.data[digits - 1] == '=') digits--;
@@ -325,7 +326,8 @@ bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password) {
     struct rt_buf salt = {0}, sum = {0};
     char apr1[MD5_SUM_SIZE];
     if (password.size > BROKER_PASSWORD_BYTES_MAX || broker_hash_validate(hash, NULL)) return false;
-    // HMAC pads its key with zeroes, so a NUL at the end of a password would not count.
+    // Refuses a password with a NUL: HMAC pads its key with zeroes, so a NUL at the end would not
+    // count.
     if (password.size && memchr(password.data, 0, password.size)) return false;
     if (parts.form == FORM_CRYPT) return rt_password_hash_matches(hash, password);
     if (parts.form == FORM_APR1) {

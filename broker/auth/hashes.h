@@ -20,8 +20,8 @@
 
 enum { BROKER_PASSWORD_BYTES_MAX = 256 };
 
-// RT_EINVAL: the form is unknown. RT_EUNSUPPORTED: it is known, but costs too much or is Argon2.
-// `why` says what to do, and does not show the hash.
+// Fails with RT_EINVAL if the hash's format is unknown, and with RT_EUNSUPPORTED if it costs too
+// much or is Argon2. `why` says what to do, and does not show the hash.
 rt_err broker_hash_validate(struct rt_bytes hash, struct rt_why *why);
 // Blocks for up to a quarter of a second. An invalid hash matches no password.
 bool broker_hash_matches(struct rt_bytes hash, struct rt_bytes password);
@@ -51,10 +51,10 @@ extern const struct broker_scram_kind broker_scram_kinds[BROKER_SCRAM_KINDS];
 void broker_scram_hash_print(const struct broker_scram_kind *kind, struct rt_bytes salt,
                              struct rt_bytes salted_password, uint32_t iterations,
                              struct rt_buf *hash);
-// Makes a salt of as many random bytes. It looks like those of Kafka's tools.
+// Makes a salt from BROKER_SCRAM_SALT_SIZE random bytes. It looks like the salts of Kafka's tools.
 void broker_scram_salt_make(const uint8_t *random, uint8_t salt[BROKER_SCRAM_SALT_SIZE]);
 
-// The parts of such a hash. The texts are in Base64, and borrow from the hash.
+// The fields of a SCRAM hash. The texts are in Base64, and borrow from the hash.
 struct broker_scram_verifier {
     const struct broker_scram_kind *kind;  // NULL: the hash has another form
     uint32_t iterations;
@@ -69,29 +69,32 @@ struct broker_scram_verifier broker_scram_verifier_of(struct rt_bytes hash);
 // Takes a hash of another program. The errors are those of broker_hash_validate.
 rt_err broker_password_import(const json_t *former, struct rt_bytes hash, json_t **password,
                               struct rt_why *why);
-// Returns the hash for passwords in clear, as for an export. Empty: `password` is NULL or has none.
+// Returns the hash that checks cleartext passwords, as for an export. It is empty if `password` is
+// NULL or has none.
 struct rt_bytes broker_password_hash(const json_t *password);
-// Returns a number that changes when the password does. 0: `password` is NULL.
+// Returns a number that changes when the password does, or 0 if `password` is NULL.
 uint64_t broker_password_id(const json_t *password);
-// Returns the hash for this mechanism. Empty: there is none.
+// Returns the hash for this mechanism, or an empty text if there is none.
 struct rt_bytes broker_password_scram(const json_t *password, const struct broker_scram_kind *kind);
-// Sets the hash of one mechanism, as Kafka's clients do. It checks passwords in clear from then on,
-// and of the former hashes only the one that such a client set for the other mechanism stays. An
-// empty `hash` removes that of the mechanism; `password` gets NULL if none is left. RT_ENOTFOUND:
-// there is none to remove. RT_EINVAL: `hash` is not one of the mechanism.
+// Sets the hash of one mechanism, as Kafka's clients do. From then on this hash checks cleartext
+// passwords, and the only former hash kept is one that such a client set for the other mechanism.
+// An empty `hash` removes the mechanism's hash; `password` gets NULL if none is left. Fails with
+// RT_ENOTFOUND if there is none to remove, and RT_EINVAL if `hash` is not for this mechanism.
 rt_err broker_password_set_scram(const json_t *former, const char *mechanism, struct rt_bytes hash,
                                  json_t **password, struct rt_why *why);
 // Converts a record of /admin/scram-users. Returns NULL if it has no valid verifier.
 json_t *broker_password_of_verifiers(const json_t *record);
 
-// Hashes a password in clear on another thread (about 10 ms), for all mechanisms.
-// `password` is the callee's.
+// Hashes a cleartext password on another thread (about 10 ms), for all mechanisms. The callback
+// owns `password`.
 typedef void broker_password_made_fn(void *owner, json_t *password);
-// RT_EINVAL: `clear` is empty, too long or has a NUL. `former` and `clear` are copied. `made` is
-// called once, in a later turn. The caller limits the number of makings, since each has a thread.
+// Fails with RT_EINVAL if `clear` is empty, too long or has a NUL. `former` and `clear` are copied.
+// `made` is called once, in a later turn. The caller limits the number of concurrent calls, since
+// each uses a thread.
 rt_err broker_password_make(struct rt_loop *loop, const json_t *former, struct rt_bytes clear,
                             void *owner, broker_password_made_fn *made, struct rt_why *why);
-// The same for a command, on the calling thread. `entropy` has BROKER_PASSWORD_ENTROPY_BYTES.
+// Like broker_password_make, but on the calling thread, for a command. `entropy` has
+// BROKER_PASSWORD_ENTROPY_BYTES bytes.
 enum { BROKER_PASSWORD_ENTROPY_BYTES = 64 };
 rt_err broker_password_make_now(const json_t *former, struct rt_bytes clear, const uint8_t *entropy,
                                 json_t **password, struct rt_why *why);

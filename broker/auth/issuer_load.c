@@ -87,7 +87,7 @@ static void issuer_discover(struct issuer_load *load) {
     request_start(load, url_join(load, load->issuer, discovery_path), false, on_discovery);
 }
 
-// KUBERNETES. Its default role allows the two paths only without a slash at the end.
+// KUBERNETES. Its default role allows the discovery and key paths only without a trailing slash.
 
 static void kubernetes_keys_fetch(struct issuer_load *load) {
     request_start(load, url_join(load, load->kubernetes_url, "/openid/v1/jwks"), true, keys_accept);

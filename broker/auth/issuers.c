@@ -32,7 +32,7 @@ struct loop_state {
     struct rt_task stop;
 };
 
-// An issuer on the first loop.
+// The state of one issuer, kept on the first loop.
 struct source {
     struct issuers *issuers;
     struct issuer_load load;
@@ -67,8 +67,8 @@ struct message {
     struct rt_task task;
     struct loop_state *state;
     unsigned source;
-    // The other members are those of an answer. Without `is_final` the load was not made for a
-    // token, so a client may still ask for one.
+    // The other members are set in a reply. Without `is_final` the load was not made for a token,
+    // so a client may still request one.
     bool is_final, has_result, has_failed;
     char *issuer;
     struct rt_buf keys;
@@ -228,7 +228,8 @@ static void on_next_load(struct rt_timer *timer) {
     load_start(rt_container_of(timer, struct source, next_load), false);
 }
 
-// The result of a load that is under way goes to all loops, and answers this request, too.
+// Handles a loop's request for a load. A load in progress serves this request too, because its
+// result goes to all loops.
 static void on_request(struct rt_task *task) {
     struct message *message = rt_container_of(task, struct message, task);
     struct issuers *self = message->state->issuers;
@@ -258,7 +259,8 @@ static void failure_note(struct source *source) {
     rt_timer_backoff(&source->next_load, RT_RETRY_NORMAL, source->failures);
 }
 
-// The next load comes before the keys expire, whatever the two options say.
+// Records a successful load and schedules the next one before the keys expire, whatever refresh_s
+// and expiration_s say.
 static void success_note(struct source *source, size_t key_count) {
     const struct broker_openid_config *config = source->issuers->config;
     uint64_t refresh_ns = (uint64_t)config->refresh_s * RT_NS_PER_S;
@@ -356,7 +358,8 @@ static void on_loop_stopped(struct rt_task *task) {
     stop_step_end(rt_container_of(task, struct loop_state, stop)->issuers);
 }
 
-// Posts arrive in order, so no message is under way when this task is back on the first loop.
+// Sends the task back to the first loop. Posts arrive in order, so no message is in flight once it
+// is there.
 static void loop_stop(struct rt_task *task) {
     const struct loop_state *state = rt_container_of(task, struct loop_state, stop);
     assert(state->waiter_count == 0);

@@ -26,14 +26,15 @@ void issuers_free(struct issuers *self);  // It was not started, or it has stopp
 
 // The next functions run on any loop. `id` is that of the key, as in key_set.h.
 
-// Whether the issuer is allowed, or may turn out to be that of Kubernetes.
+// Returns whether the issuer is allowed, or may turn out to be the Kubernetes issuer.
 bool issuers_may_allow(const struct issuers *issuers, const char *issuer);
-// Finds the keys of an issuer for which that holds. They are valid until the end of the callback.
-// RT_EAGAIN: the key is unknown, and `has_waited` is not set. RT_ENOTFOUND: the issuer has no such
-// key. RT_EUNREACHABLE: it could not be asked, so nothing is known.
+// Finds the keys of an issuer that issuers_may_allow accepts. They are valid until the end of the
+// callback. Fails with RT_EAGAIN if the key is unknown and `has_waited` is not set, RT_ENOTFOUND if
+// the issuer has no such key, and RT_EUNREACHABLE if it could not be asked.
 rt_err issuers_find(const struct issuers *issuers, const char *issuer, const char *id,
                     bool has_waited, const struct key_set **keys);
-// `done` is called once, in a later turn and after 8 s at the latest. `issuer` may be NULL.
+// Waits until the issuer's keys have been fetched. `done` is called once, in a later turn and after
+// 8 s at the latest. `issuer` may be NULL.
 void issuers_await(struct issuers *self, const char *issuer, const char *id,
                    struct broker_key_wait *wait, broker_key_wait_fn *done);
 

@@ -11,7 +11,8 @@ enum { TOKEN_SIZE_MAX = 64 << 10 };
 
 // PARTS
 
-// All numbers are read as real ones, since a claim may have an integer beyond 64 bits.
+// Parses a JSON part of a token. All numbers are read as floating point, since a claim may have an
+// integer beyond 64 bits.
 static json_t *part_parse(struct rt_bytes part) {
     struct rt_buf text = {0};
     json_t *value = NULL;
@@ -21,8 +22,8 @@ static json_t *part_parse(struct rt_bytes part) {
     return value;
 }
 
-// Several texts decode to the same bytes. Only the proper one counts, with or without padding, so
-// that a token cannot be changed and stay valid.
+// Decodes the signature. Several Base64 texts decode to the same bytes, and only the canonical one
+// is accepted, with or without padding, so that a token cannot be changed and stay valid.
 static bool signature_decode(struct rt_bytes text, struct rt_buf *signature) {
     struct rt_buf proper = {0};
     if (rt_base64_decode(text, signature) || !signature->size) return false;
@@ -34,7 +35,7 @@ static bool signature_decode(struct rt_bytes text, struct rt_buf *signature) {
     return is_proper;
 }
 
-// As in Pulsar, "typ" of the header does not count.
+// As in Pulsar, the header's "typ" is ignored.
 rt_err jwt_parse(struct jwt *jwt, struct rt_bytes token, struct rt_why *why) {
     *jwt = (struct jwt){0};
     // Clients send token files as they are, with the newline at the end.

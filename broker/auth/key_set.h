@@ -14,8 +14,8 @@ enum {
 // Whether keys may be fetched from this URL. Such a URL is also safe in a line of the log.
 bool key_set_url_is_valid(struct rt_bytes url, bool requires_https);
 
-// Its texts are in the arena. Each is NULL if the document lacks it or has no valid URL there; only
-// the issuer of Kubernetes may be a name that is no URL.
+// A parsed discovery document. The texts are in the arena. Each is NULL if the document lacks it or
+// has no valid URL there; only the Kubernetes issuer may be a name that is not a URL.
 struct issuer_discovery {
     const char *issuer, *keys_url;
 };
@@ -27,12 +27,13 @@ struct key_set {
     struct set_key *keys;
     size_t count;
 };
-// Keys that cannot sign tokens are skipped. RT_EPROTO: all keys are such, or there are too many;
-// the set is then empty. An empty list of keys is valid.
+// Parses a key set, and skips keys that cannot sign tokens. Fails with RT_EPROTO, leaving the set
+// empty, if all keys are skipped or there are too many. An empty list of keys is valid.
 rt_err key_set_parse(struct key_set *set, struct rt_bytes document, struct rt_why *why);
 void key_set_fini(struct key_set *set);
 
-// `id` NULL: a token that names no key, which fits only a set with a single key.
+// Returns whether the set has the key. `id` is NULL for a token that names no key, which matches
+// only a set with a single key.
 bool key_set_has(const struct key_set *set, const char *id);
 // Whether the algorithm is one of RS256, RS384, RS512, ES256, ES384 and ES512.
 bool key_set_allows(const char *algorithm);

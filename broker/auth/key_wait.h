@@ -11,7 +11,7 @@ struct broker_key_wait {  // The caller zeroes it once; all members are private.
     struct key_waiter *waiter;
 };
 
-// `done` is not called. Returns whether the wait was under way.
+// Cancels the wait without calling `done`. Returns whether it was in progress.
 bool broker_key_wait_cancel(struct broker_key_wait *wait);
 
 #endif

@@ -168,7 +168,8 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
         broker_password_file_watch(users->file, &all->file_watch);
         broker_tables_watch(users->tables, &all->tables_watch);
     }
-    // The password may have changed since it was checked, and the sweep for that may be over.
+    // Queues the watch for a sweep if its password has changed since it was checked, because the
+    // sweep for that change may be over.
     rt_list_push_back(watch_is_lost(watch) ? &all->unswept : &all->swept, &watch->link);
     if (!rt_list_is_empty(&all->unswept)) sweep_later(all);
     return watch;

@@ -94,7 +94,8 @@ static bool has_audience(const char *allowed, const json_t *claim) {
     return is_allowed_audience(allowed, claim);
 }
 
-// Pulsar also demands nbf, which the tokens of Keycloak and others lack.
+// Returns why the claims are refused, or NULL. Unlike Pulsar it does not require nbf, which the
+// tokens of Keycloak and others lack.
 static const char *claims_fault(const struct broker_openid_config *config, const json_t *claims,
                                 uint64_t now_s) {
     const json_t *begins = json_object_get(claims, "nbf");

@@ -11,7 +11,8 @@ struct broker_openid {
     struct issuers *issuers;
 };
 
-// Checks the options, which blocks, and fetches nothing. RT_EINVAL: `why` names the option.
+// Checks the options, which blocks, and fetches nothing. On RT_EINVAL, `why` names the invalid
+// option.
 rt_err broker_openid_open(struct broker_openid *openid, struct rt_machine *machine,
                           const struct broker_openid_config *config, struct rt_why *why);
 
@@ -20,8 +21,9 @@ struct broker_openid_request {
     uint64_t now_s;
     bool has_waited;
 };
-// RT_ENOTFOUND: the token is not one of an allowed issuer. RT_EACCESS: it says so, but is invalid.
-// RT_EAGAIN and RT_EUNREACHABLE are as for broker_auth_identify. `why` is for the client.
+// Verifies a token. Fails with RT_ENOTFOUND if it is not from an allowed issuer, and with
+// RT_EACCESS if it claims to be but is invalid. RT_EAGAIN and RT_EUNREACHABLE are as for
+// broker_auth_identify. `why` is for the client.
 rt_err broker_openid_check(const struct broker_openid *openid,
                            const struct broker_openid_request *request, struct rt_arena *arena,
                            struct broker_identity *identity, struct rt_why *why);

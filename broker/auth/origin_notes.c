@@ -11,7 +11,8 @@
 // Each new origin that a replicated message names costs its replicator a reconnection.
 enum { CLAIMS_MAX = 8, CLAIM_BYTES_MAX = 255 };
 
-// A change is an object of origins to add. With this member the former ones are removed first.
+// A change is a JSON object of origins to add. If it has this member, the stored origins are
+// removed first.
 #define CLEARS ""
 
 struct origin_notes {
@@ -64,8 +65,9 @@ static rt_err change_merge(struct broker_table_edit *edit, size_t item, json_t *
     return RT_OK;
 }
 
-// A route is noted only when its topic is loaded, so a passing failure must not drop the request.
-// A removal is not repeated, since newer letters may have come.
+// Queues the changes of a failed edit again: a route is recorded only when its topic is loaded, so
+// a transient failure must not drop it. A removal is not retried, since newer dead letters may have
+// arrived.
 static void changes_requeue(struct origin_notes *self) {
     const char *key;
     json_t *change;
@@ -160,7 +162,7 @@ static void missing_add(json_t *change, const struct broker_name *target,
         broker_origin_add(change, origin->text, origin->is_in_letters);
 }
 
-// Takes over `change`. Returns whether it has nothing to add.
+// Posts `change`, and takes ownership of it. Returns true if it had nothing to add.
 static bool change_post(const struct broker_auth *auth, const struct broker_name *target,
                         json_t *change) {
     const bool is_stored = !json_object_size(change);
@@ -171,8 +173,8 @@ static bool change_post(const struct broker_auth *auth, const struct broker_name
     return is_stored;
 }
 
-// Returns the origins that `target` lacks for letters of `source`; NULL: the table cannot be read.
-// The origins of the source are copied, so they outlast its deletion.
+// Returns the origins that `target` lacks for dead letters of `source`, or NULL if the table cannot
+// be read. The source's own origins are copied, so they outlast its deletion.
 static json_t *missing_of(const struct broker_auth *auth, const struct broker_name *source,
                           const struct broker_name *target, bool is_in_letters,
                           const struct broker_origins **known) {

@@ -5,20 +5,21 @@
 
 #include "broker/auth/auth.h"
 
-// Loop: any. Returns whether a later Deny of Read on `source`, or on one of its origins, would hold
-// for `target`. If not, it has that stored, and the caller asks again a moment later.
-// Both are full names; it is true if one is empty. Origins are also stored without authorization,
-// which may be turned on later.
+// Loop: any. Returns whether a later Deny of Read on `source`, or on one of its origins, would
+// apply to `target`. If not, it starts storing these origins, and the caller retries a moment
+// later. Both are full names; returns true if one is empty. Origins are stored even with
+// authorization off, since it may be turned on later.
 bool broker_origin_note(const struct broker_auth *auth, struct rt_bytes source,
                         struct rt_bytes target, bool is_in_letters);
-// Loop: any. The same for letters that may come from any topic of the target's tenant.
+// Loop: any. Like broker_origin_note, for dead letters that may come from any topic of the target's
+// tenant.
 bool broker_unknown_origin_note(const struct broker_auth *auth, const struct broker_name *target,
                                 bool is_in_letters);
-// Loop: any. The same for a source that a client may have made up. However many there are, a topic
-// gets only a few edits: further sources count as unknown.
+// Loop: any. Like broker_origin_note, for a source that a client may have made up. Only a few such
+// sources are stored for a topic; further ones count as unknown origins.
 bool broker_claimed_origin_note(const struct broker_auth *auth, struct rt_bytes source,
                                 const struct broker_name *target);
-// Loop: any. The topic was deleted with its messages.
+// Loop: any. Removes the origins of a topic that was deleted with its messages.
 void broker_origins_forget(const struct broker_auth *auth, const struct broker_name *topic);
 
 // FOR auth.c. The stop runs on the first loop, before that of the tables; rt_free follows.

@@ -34,12 +34,14 @@ static inline bool broker_origin_is_unknown(const struct broker_origin *origin) 
 
 extern const struct broker_table_form broker_origins_form;
 
-// Partitions share a key, and so do names that differ only beyond the size of a key.
+// Returns the topic's key in the table. Partitions share a key, and so do names that differ only
+// beyond the maximum key size.
 struct rt_bytes broker_origins_key(const struct broker_name *topic);
 // `*origins` is NULL if the topic has none. After an error nothing is known.
 rt_err broker_origins_find(const struct broker_tables *tables, const struct broker_name *topic,
                            const struct broker_origins **origins);
-// Whether `origins`, which may be NULL, close their topic wherever `origin` would.
+// Returns whether `origins`, which may be NULL, already deny access to their topic in every case in
+// which `origin` would.
 bool broker_origins_cover(const struct broker_origins *origins, const struct broker_origin *origin);
 // Adds one origin to an entry's value. If it is there, the stricter form stays.
 void broker_origin_add(json_t *value, struct rt_bytes text, bool is_in_letters);

@@ -22,8 +22,8 @@ static inline bool broker_has_shared_login(const struct broker_config *config) {
     return broker_has_client_plugin(config) || config->process.shares_secrets;
 }
 
-// Returns the secret that the broker shows. Empty: it has none, or it uses its plugin, which
-// Apache's brokers know too. A standalone keeps the plugin for other clusters.
+// Returns the secret that the broker presents. It is empty if the broker has none, or uses its
+// client plugin, which Apache's brokers know too. A standalone keeps the plugin for other clusters.
 static inline struct rt_bytes broker_own_secret(const struct broker_config *config) {
     const char *secrets = config->process.secrets;
     if (!secrets || (broker_has_client_plugin(config) && !config->process.own_address))

@@ -15,7 +15,7 @@
 static bool group_own(struct broker_owned *owned, bool is_of_rocketmq, struct rt_bytes name) {
     owned->kind = is_of_rocketmq ? BROKER_OWNED_ROCKETMQ_GROUP : BROKER_OWNED_KAFKA_GROUP;
     owned->name = name;
-    // Every mqadmin reads as this group.
+    // TOOLS_CONSUMER has no owner, because every mqadmin reads as this group.
     return !is_of_rocketmq || !rt_bytes_equal(name, RT_BYTES_LITERAL("TOOLS_CONSUMER"));
 }
 
@@ -67,7 +67,8 @@ bool broker_owned_of(const struct broker_access_request *access_request,
            subscription_own(owned, access_request->subscription);
 }
 
-// Of the grants on topics only that on `topic` counts, so the cost does not grow with their number.
+// Only the grant on `topic` counts, not those on other topics, so the cost does not grow with their
+// number.
 bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
                                      struct broker_access_request *access_request) {
     struct broker_owned owned = {.kind = BROKER_OWNED_KAFKA_GROUP};
@@ -163,7 +164,7 @@ void broker_owner_print(const struct broker_tables *tables, const struct broker_
                      ". A role that only monitors needs just an ACL for Describe on it, or on *");
 }
 
-// CLAIMS. Those with the same time go back to the same first use.
+// CLAIMS. Claims with the same time stem from the same first use of the name.
 
 const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_owner *owner,
                                                       const char *cluster) {
@@ -171,7 +172,7 @@ const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_o
     return owner;
 }
 
-// The claim of a removed user.
+// Returns whether this is the claim of a removed user, which closes the name.
 static bool is_closed(const json_t *claim) {
     return strcmp(rt_json_text_of(claim, "role"), BROKER_OWN_ROLE) == 0;
 }
@@ -182,7 +183,8 @@ static bool precedes(const json_t *a, const json_t *b) {
     return strcmp(rt_json_text_of(a, "cluster"), rt_json_text_of(b, "cluster")) < 0;
 }
 
-// A name that was closed stays so, whichever of its clusters keeps it longest.
+// Inserts a claim in order. A name that was closed stays closed, whichever cluster keeps its claim
+// longest.
 static void claim_insert(json_t *claims, const json_t *former, const char *cluster,
                          const char *role, uint64_t ms) {
     if (is_closed(former) && ms == ms_of(former)) role = BROKER_OWN_ROLE;

@@ -20,7 +20,8 @@ enum broker_owned_kind {
     BROKER_OWNED_STAGING = 'h'  // GROUP.TOPIC (broker/names/staging_topics.h)
 };
 
-// The `client` of a question about a group of RocketMQ. Kafka's group of that name is another one.
+// The value of `client` in a broker_question about a RocketMQ group, which is distinct from the
+// Kafka group of that name.
 #define BROKER_OWNED_BY_ROCKETMQ "rocketmq"
 
 enum { BROKER_OWNED_NAME_MAX = 512, BROKER_OWNED_KEY_MAX = 1 + BROKER_OWNED_NAME_MAX };
@@ -38,24 +39,26 @@ struct broker_name_owner {
 };
 extern const struct broker_table_form broker_owners_form;
 
-// Finds the name that the request reaches, also through the subscription of a group. `owned`
-// borrows.
+// Finds the group or other ownable name that the request uses, also through a group's subscription.
+// `owned` borrows.
 bool broker_owned_of(const struct broker_access_request *access_request,
                      struct broker_owned *owned);
-// Builds the request to describe the group behind a subscription. False: it stands for no group.
-// `access_request` borrows.
+// Builds the request to describe the group behind a subscription. Returns false if it stands for no
+// group. `access_request` borrows.
 bool broker_group_description_access(const struct broker_name *topic, struct rt_bytes subscription,
                                      struct broker_access_request *access_request);
 // Whether the request is to read Kafka's __consumer_offsets, which shows the groups of all roles.
 bool broker_access_shows_groups(const struct broker_access_request *access_request);
-// Empty: the name is too long or no text, so it can have no owner.
+// Returns the name's key, or an empty one if the name is too long or not text, and so can have no
+// owner.
 struct rt_bytes broker_owned_key(const struct broker_owned *owned,
                                  uint8_t room[BROKER_OWNED_KEY_MAX]);
-// `owner` is valid in this turn. RT_ENOTFOUND: there is none. RT_EINVAL: there can be none. After
-// other errors nothing is known.
+// Finds the name's owner, which is valid in this turn. Fails with RT_ENOTFOUND if there is none,
+// and RT_EINVAL if there can be none. After other errors nothing is known.
 rt_err broker_owner_find(const struct broker_tables *tables, const struct broker_owned *owned,
                          const struct broker_name_owner **owner);
-// Appends why other roles are refused, and the remedy. It names the owner, so it is not for them.
+// Appends why other roles are refused, and the remedy. The text names the owner, so it must not be
+// shown to these roles.
 void broker_owner_print(const struct broker_tables *tables, const struct broker_owned *owned,
                         struct rt_buf *out);
 
@@ -64,11 +67,11 @@ void broker_owner_print(const struct broker_tables *tables, const struct broker_
 // Returns the cluster's claim among those of a name, or NULL. `owner` may be NULL.
 const struct broker_name_owner *broker_owner_claim_of(const struct broker_name_owner *owner,
                                                       const char *cluster);
-// Replaces the cluster's claim in the value of an entry; `role` NULL: removes it. `*value` is NULL
-// without claims. The same claims give the same owner in any order.
+// Replaces the cluster's claim in the value of an entry, or removes it if `role` is NULL. `*value`
+// is NULL without claims. The same claims give the same owner in any order.
 void broker_owner_claim_set(json_t **value, const char *cluster, const char *role, uint64_t ms);
 
-// The claims of one bucket of the table weigh at most this, so that they fit into a definition.
+// The most bytes that the claims of one table bucket may take, so that they fit into a definition.
 enum { BROKER_OWNERS_BUCKET_BYTES = 300 << 10 };
 static inline size_t broker_owner_claim_bytes(struct rt_bytes key, struct rt_bytes role) {
     return key.size + role.size + sizeof("\"\":[\"\",1000000000000],");

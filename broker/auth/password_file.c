@@ -71,7 +71,8 @@ static void round_end(struct broker_password_file *file) {
     rt_timer_after(&file->timer, (file->is_judged ? INTERVAL_MS : CONFIRMATION_MS) * RT_NS_PER_MS);
 }
 
-// The visit goes from the last loop to the first, so the former users are unused at its end.
+// Hands the new users to each loop, from the last to the first, which then frees the former users:
+// no loop uses them any more.
 static void loop_visit(struct rt_task *task) {
     struct broker_password_file *file = rt_container_of(task, struct broker_password_file, visit);
     const unsigned index = rt_loop_index(rt_loop_current());

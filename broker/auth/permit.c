@@ -1,4 +1,5 @@
-// A permit reads the records of tenant and namespace, and has decision.c decide with them.
+// A permit is one permission check: it reads the records of the tenant and the namespace, and
+// passes them to decision.c.
 #include "broker/auth/audit.h"
 #include "broker/auth/auth.h"
 #include "broker/auth/grant_records.h"
@@ -188,7 +189,7 @@ static void record_got(struct broker_permit *permit, rt_err err, json_t *record)
     record_get(permit);
 }
 
-// Another check may have parsed this version while the read was under way.
+// Looks in the cache first: another check may have parsed this version during the read.
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);

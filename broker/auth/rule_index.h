@@ -14,7 +14,7 @@ struct broker_rule_index {  // zeroed except for `tables`
     struct broker_tables *tables;
     struct rt_log_limit log_limit;     // of this loop's refusals
     struct broker_tables_watch watch;  // private from here
-    // Sets, which may also hold principals whose rules have gone. NULL: not built.
+    // These sets may also hold principals whose rules are gone. Each is NULL until it is built.
     json_t *deniers;   // a tenant's name stands for "User:*" and "User:ANONYMOUS" in its namespaces
     json_t *damaged;   // the namespaces that `deniers` does not cover
     json_t *claimers;  // for each namespace that was asked for, sets by the hash of a claimed name
@@ -23,13 +23,14 @@ struct broker_rule_index {  // zeroed except for `tables`
 };
 void broker_rule_index_fini(struct broker_rule_index *index);  // before the tables end
 
-// Finds the ACL by which any principal has the group or transactional id of the question. The
+// Finds the ACL that gives the group or transactional id in `question` to any principal. The
 // verdict is BROKER_RULES_ALLOW, _SILENT or _UNKNOWN.
 struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
                                              const struct broker_question *question);
-// `name` is a principal, or a tenant for the principals that stand for many clients.
+// Returns whether an ACL may deny a topic to `name`: a principal, or a tenant, which stands for
+// "User:*" and "User:ANONYMOUS" in its namespaces.
 bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name);
-// Returns the set `deniers`, which is valid in this turn. NULL: rules of this namespace are
+// Returns the set `deniers`, which is valid in this turn, or NULL if rules of this namespace are
 // damaged.
 json_t *broker_rule_index_deniers(struct broker_rule_index *index, struct rt_bytes space);
 

@@ -40,7 +40,7 @@ struct rt_bytes broker_password_scram(const json_t *password,
 
 // HASHES THAT ARE GIVEN
 
-// With the id 0 this is a new password.
+// Builds a password object. With `id` 0 it is a new password, whose id comes from the hash.
 static json_t *password_new(uint64_t id, struct rt_bytes hash, struct rt_bytes other) {
     json_t *password = json_pack("{sI so}", "id", (json_int_t)(id ? id : broker_hash_id(hash)),
                                  "hash", rt_json_text(hash));
@@ -58,7 +58,7 @@ rt_err broker_password_import(const json_t *former, struct rt_bytes hash, json_t
     return RT_OK;
 }
 
-// The id stays as long as each password that was valid still is.
+// Keeps the password's id as long as every password that was valid stays valid.
 rt_err broker_password_set_scram(const json_t *former, const char *mechanism, struct rt_bytes hash,
                                  json_t **password, struct rt_why *why) {
     const size_t index = strcmp(mechanism, broker_scram_kinds[0].mechanism) != 0;

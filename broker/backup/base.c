@@ -25,7 +25,8 @@ static void on_fetched(struct backup_fetch *done, rt_err err) {
     self->done(self, RT_OK);
 }
 
-// A checkpoint has all pieces of the backup before it that are still needed.
+// Fetches the newest checkpoint or manifest. A checkpoint suffices, because it lists all pieces of
+// the previous backup that are still needed.
 static void fetch(struct backup_base *self) {
     const struct backup_listing *from = self->is_checkpoint ? &self->checkpoints : &self->manifests;
     if (!from->count) return self->done(self, RT_OK);
@@ -68,7 +69,7 @@ void backup_base_find(struct backup_base *self) {
     list(self, &self->manifests, BACKUP_MANIFESTS, on_manifests);
 }
 
-// A manifest that cannot be used may be that of a complete backup.
+// Without a usable manifest, returns the newest listed id, because that backup may be complete.
 uint64_t backup_base_last_whole(const struct backup_base *self) {
     return self->manifest ? self->manifest->last_whole : backup_listing_last(&self->manifests);
 }

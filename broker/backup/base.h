@@ -26,7 +26,7 @@ struct backup_base {
     struct backup_fetch fetch;
 };
 void backup_base_find(struct backup_base *self);
-// Returns an id after which no backup is complete.
+// Returns a backup id such that no later backup is complete.
 uint64_t backup_base_last_whole(const struct backup_base *self);
 void backup_base_fini(struct backup_base *self);
 

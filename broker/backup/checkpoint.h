@@ -14,7 +14,7 @@ struct backup_checkpoint {
     struct backup_manifest manifest;
     struct rt_arena arena;  // for what the manifest needs; is freed before `done`
     unsigned waits;         // the number of packs that it names and that are not stored yet
-    // An error only costs the next backup some work, so it is not told.
+    // Reports no error, because a failure only costs the next backup some work.
     void (*done)(struct backup_checkpoint *checkpoint);
     // ----
     size_t size;  // of the object
@@ -26,7 +26,7 @@ struct backup_checkpoint {
 };
 
 void backup_checkpoint_start(struct backup_checkpoint *self);
-// One of the packs is stored, or has failed. `done` may be called at once.
+// Called when one of the packs is stored or has failed. `done` may be called at once.
 void backup_checkpoint_pack_ended(struct backup_checkpoint *self, rt_err err);
 
 #endif

@@ -25,7 +25,8 @@ static uint64_t wall_ms(const struct backup_cut *cut) {
     return rt_machine_wall_ns(rt_loop_machine(cut->loop)) / RT_NS_PER_MS;
 }
 
-// WRITING to the metadata service. Nothing waits for a reply: the copy shows the result.
+// WRITING to the metadata service. Nothing waits for a reply: the local copy of the metadata shows
+// the result.
 
 struct change {
     struct meta_client_op op;
@@ -86,14 +87,14 @@ static void call(struct backup_cut *cut, enum backup_stage stage, uint64_t limit
                        NULL, on_changed);
 }
 
-// The call as the copy has it.
+// The call record, as the local copy of the metadata has it.
 struct stored_call {
     const struct backup_node *node;  // NULL: there is none
     json_int_t attempt;
     int stage, is_series;
 };
 
-// An invalid call is for no attempt.
+// Returns the stored call. An invalid one gets attempt 0, which matches no attempt.
 static struct stored_call call_find(const struct backup_cut *cut) {
     struct stored_call found = {.node = backup_tree_find(&cut->tree, BACKUP_CALL_PATH)};
     json_t *value = NULL;
@@ -114,7 +115,8 @@ static void on_finished(struct rt_task *task) {
     cut->done(cut, cut->err);
 }
 
-// Without the call every loop goes on. A call that is on its way goes with the session.
+// Ends this cut's turn by deleting its call, which resumes every loop, and the answers to it. A
+// call that is still being written disappears with the session.
 static void turn_end(struct backup_cut *cut) {
     const struct stored_call own = call_find(cut);
     cut->is_called = false;
@@ -148,8 +150,9 @@ static void attempt_begin(struct backup_cut *cut) {
     call(cut, BACKUP_READY, READY_MS);
 }
 
-// Another call of the same kind, backup or series, was left by a broker that was killed. A call
-// that does not change was left by a cut that has failed, and whose session is still open.
+// Returns whether another cut's call is abandoned. One of the same kind, backup or series, was left
+// by a killed broker. One that does not change was left by a failed cut whose session is still
+// open.
 static bool is_left(struct backup_cut *cut, const struct stored_call *found) {
     const struct proto_zk_stat *stat = &found->node->stat;
     const uint64_t now_ns = rt_loop_now(cut->loop);
@@ -168,7 +171,7 @@ static void turn_take(struct backup_cut *cut) {
     attempt_begin(cut);
 }
 
-// `why` has the reason.
+// Gives up the attempt, and retries unless it was the last. `cut->why` has the reason.
 static void attempt_fail(struct backup_cut *cut) {
     if (++cut->failures == ATTEMPTS_MAX)
         return finish(
@@ -186,7 +189,7 @@ struct backup_answer {
     char broker[BROKER_ID_SIZE];
 };
 
-// An invalid answer is for no attempt.
+// Parses a loop's answer. An invalid one matches no attempt.
 static struct backup_answer *answer_parse(const struct backup_node *node) {
     struct backup_answer *answer = RT_NEW(struct backup_answer);
     json_t *value = NULL;
@@ -202,7 +205,8 @@ static struct backup_answer *answer_parse(const struct backup_node *node) {
     return answer;
 }
 
-// The stage is BACKUP_OFF unless the node is an answer for this attempt.
+// Returns the answer in `node`, or one with the stage BACKUP_OFF if the node is not an answer for
+// this attempt.
 static const struct backup_answer *answer_of(const struct backup_cut *cut,
                                              struct backup_node *node) {
     static const struct backup_answer none = {.stage = BACKUP_OFF};
@@ -222,7 +226,7 @@ static bool has_answered(struct backup_cut *cut, const char *broker) {
     return true;
 }
 
-// Returns a broker that takes no part, or NULL.
+// Returns a registered broker that has not answered, or NULL.
 static const char *absentee_find(struct backup_cut *cut) {
     rt_list_each (link, &cut->tree.noted) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, noted);
@@ -233,8 +237,9 @@ static const char *absentee_find(struct backup_cut *cut) {
     return !cut->broker || has_answered(cut, cut->broker) ? NULL : cut->broker;
 }
 
-// RT_OK: each registered broker takes part, and each loop that takes part is at the stage of the
-// call. RT_EAGAIN: not yet. RT_EFAILED: a loop has gone on by itself. `why` names the broker.
+// Returns RT_OK if each registered broker takes part and all their loops are at the stage of the
+// call, RT_EAGAIN if not yet, and RT_EFAILED if a loop has resumed by itself. `why` names the
+// broker.
 static rt_err answers_check(struct backup_cut *cut) {
     const char *late = NULL;
     rt_list_each (link, &cut->tree.noted) {
@@ -256,7 +261,7 @@ static rt_err answers_check(struct backup_cut *cut) {
                       missing);
 }
 
-// What the loops that are at the stage of the call say about the time since the last cut.
+// What the loops that are at the stage of the call report about changes since the last cut.
 struct survey {
     uint64_t members_hash;
     bool knows_changes;  // they are the loops of the last cut, and can tell what has grown since
@@ -332,7 +337,8 @@ static void ends_check(struct backup_cut *cut) {
 
 // STAGES
 
-// The last cut still has all that was confirmed before the call.
+// Finishes without a pause, because the last cut still covers all that was confirmed before the
+// call.
 static void pause_skip(struct backup_cut *cut, const struct backup_node *ready) {
     backup_tree_freeze(&cut->tree);
     cut->pause_zxid = ready->stat.mzxid;
@@ -398,7 +404,8 @@ static void tree_changed(struct backup_tree *tree, rt_err err) {
     freeze(cut, own.node);
 }
 
-// The copy need not be quiet for the turn. The time for the first reading does not count.
+// Waits for this cut's turn, with a timeout that excludes the first reading of the metadata. Their
+// copy need not be quiet for this.
 static void turn_check(struct backup_cut *cut) {
     const uint64_t now_ns = rt_loop_now(cut->loop);
     if (!cut->tree.is_listed) cut->began_ns = now_ns;

@@ -22,14 +22,16 @@ struct backup_cut {
     struct rt_loop *loop;
     const struct meta_client_options *session;
     const char *ledgers_root;
-    // The id of this broker, which takes part also if it is not registered. NULL: this is none.
+    // The id of this broker, which takes part even if it is not registered. NULL if this process is
+    // not a broker.
     const char *broker;
     int64_t alone_since_ms;  // registrations and calls from before this time do not count
     bool is_series;
-    // For a cluster in which no loop writes, and whose metadata describe a cut. Is called instead
-    // of a pause, with the frozen copy, and fills in the results. NULL: the loops pause.
+    // Called instead of a pause, with the frozen copy, to fill in the results. It is for a cluster
+    // in which no loop writes, and whose metadata describe a cut. If it is NULL, the loops pause.
     rt_err (*derive)(struct backup_cut *cut);
-    // RT_ETIMEDOUT: a broker takes no part, or no attempt was fast enough. `why` says which.
+    // Fails with RT_ETIMEDOUT if a broker does not take part, or no attempt was fast enough. `why`
+    // says which.
     void (*done)(struct backup_cut *cut, rt_err err);
     // ----
     struct backup_tree tree;  // frozen until the next cut is taken
@@ -37,8 +39,8 @@ struct backup_cut {
     // The same loops as at the last cut have taken part, and `ends` lacks the ledgers that have not
     // grown since. No loop has paused if there are neither ends nor changes of the tree.
     bool is_partial;
-    // Of the call to pause, or to be ready if no loop has paused. A ledger that was created later
-    // had no entries at the cut.
+    // The zxid of the call to pause or, if no loop has paused, of the call to be ready. A ledger
+    // that was created later had no entries at the cut.
     int64_t pause_zxid;
     int64_t zxid;       // of the frozen metadata
     uint64_t wall_ms;   // all that was confirmed before this time is within the cut
@@ -67,7 +69,7 @@ struct backup_cut {
 void backup_cut_open(struct backup_cut *cut);    // begins to copy the metadata
 void backup_cut_take(struct backup_cut *cut);    // not after `lost`, nor while a `done` is due
 void backup_cut_cancel(struct backup_cut *cut);  // a `done` that is due follows soon
-// Called while no `done` is due. Keeps the result of the last cut.
+// Must not be called while a `done` is pending. Keeps the result of the last cut.
 void backup_cut_close(struct backup_cut *cut, struct rt_task *closed);
 void backup_cut_fini(struct backup_cut *cut);  // after the close, on any thread
 

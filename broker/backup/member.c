@@ -5,7 +5,7 @@
 #include "runtime/json/json.h"
 #include "runtime/backoff.h"
 
-// A part stays below the 1 MiB that Apache ZooKeeper accepts.
+// Ledger ends per record, so that a record stays below the 1 MiB that Apache ZooKeeper accepts.
 enum { PART_ENDS = 30000 };
 
 struct backup_member {
@@ -61,7 +61,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
                                  rt_buf_bytes(&self->data), on_created);
 }
 
-// Returns false if all ends have been written.
+// Prints the next record of ledger ends. Returns false if all ends have been written.
 static bool part_print(struct backup_member *self) {
     const struct ledger_cut_end *ends = (const void *)self->ends.data;
     size_t count = self->ends.size / sizeof(*ends), first = (size_t)self->parts * PART_ENDS;
@@ -172,7 +172,8 @@ static void on_followed(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) rt_timer_retry(&self->retry, RT_RETRY_NORMAL);
 }
 
-// Only a follow leaves a watch for a missing record, but its sync would prolong the pause.
+// If the record is missing, reads it with meta_record_follow, the only read that then leaves a
+// watch. That is not used first, because its sync would prolong the pause.
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct backup_member *self = rt_container_of(op, struct backup_member, read);
     if (err != RT_ENOTFOUND || self->closed) return on_followed(op, err);
@@ -191,7 +192,8 @@ static void call_read(struct backup_member *self) {
 
 static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct backup_member *self = rt_container_of(watch, struct backup_member, watch);
-    // After the end of a session, the records still have its client for a moment.
+    // After a session event the read is deferred, because the records keep the ended session's
+    // client for a moment.
     if (event->type != PROTO_ZK_EVENT_NONE) return call_read(self);
     if (!self->closed) rt_timer_after(&self->retry, 0);
 }

@@ -19,8 +19,8 @@ struct backup_pin {
     const char *broker;      // the id of this one, which runs no other backup
     bool is_for_standby;
     int64_t alone_since_ms;  // a pin from before this time does not count
-    // The result of the opening, and of each confirmation or renewal. RT_EBUSY: another broker has
-    // the pin.
+    // Called with the result of the opening, and of each confirmation or renewal. Fails with
+    // RT_EBUSY if another broker has the pin.
     void (*done)(struct backup_pin *pin, rt_err err);
     void (*lost)(struct backup_pin *pin);  // the session has ended
     // ----
@@ -43,15 +43,15 @@ void backup_pin_open(struct backup_pin *self, const struct meta_client_options *
                      const json_t *progress);
 // Finds out whether the pin has lasted from its opening until now.
 void backup_pin_confirm(struct backup_pin *self);
-// Replaces a standby's pin by a new one, with one request: bookies may drop the ledgers that were
-// deleted before. Success also confirms the pin. After an error, close it. Called while no `done`
-// is due.
+// Replaces a standby's pin by a new one, with one request, so that bookies may drop the ledgers
+// that were deleted before. Success also confirms the pin. After an error, close it. Must not be
+// called while a `done` is pending.
 void backup_pin_renew(struct backup_pin *self);
 // For a backup: stores the progress, unless the last one is still being stored.
 void backup_pin_report(struct backup_pin *self, const json_t *progress);
 void backup_pin_release_objects(struct backup_pin *self);  // with the next report
 void backup_pin_cancel(struct backup_pin *self);           // a `done` that is due follows soon
-// Called while no `done` is due.
+// Must not be called while a `done` is pending.
 void backup_pin_close(struct backup_pin *self, struct rt_task *closed);
 
 #endif

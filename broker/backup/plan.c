@@ -16,8 +16,8 @@
 #define SIDE_LOGS "/side-logs/"
 #define SCHEMAS "/schemas/"
 
-// A pack is sparse if less than this part of it is needed. Copying from such packs adds at most the
-// same part of the new bytes to an upload.
+// A pack is sparse if less than 1/SPARSE_SHARE of it is needed. Copying from such packs adds at
+// most that fraction of the new bytes to an upload.
 enum { SPARSE_SHARE = 10 };
 
 // What the metadata say about a ledger: its own node, or the record of a topic.
@@ -67,8 +67,9 @@ static bool is_shadow(const struct proto_ml_info *info) {
     return false;
 }
 
-// A ledger is created before a record names it, and deleted after the record has dropped it. Only a
-// shadow topic names ledgers that its source has deleted.
+// Records the ledgers that a topic's rows name. A ledger is created before a record names it, and
+// deleted after the record has dropped it. Only a shadow topic names ledgers that its source has
+// deleted.
 static void rows_note(struct planning *self, const char *name, const struct proto_ml_info *rows) {
     struct rt_arena *arena = &self->plan->arena;
     const char *topic = NULL;
@@ -95,8 +96,9 @@ static void loss_note(struct backup_plan *plan, const char *kind, const char *pa
         rt_why_write(&plan->loss, "the %s %s is %s", kind, path, exists ? "damaged" : "missing");
 }
 
-// A page is created before the record names it and deleted afterwards, and a cut fails unless the
-// server has answered every read. So a page that the cut lacks is lost.
+// Records the ledgers of a page. A page that the cut lacks is lost: pages are created before the
+// record names them and deleted afterwards, and a cut fails unless the server has answered every
+// read.
 static void page_note(struct planning *self, const char *name, const struct broker_page *page) {
     struct rt_buf path = {0};
     struct proto_ml_info rows;
@@ -160,7 +162,8 @@ static bool has_topic(struct planning *self, const char *root, const char *id) {
     return node && node->exists;
 }
 
-// The schemas of a deleted topic lose their ledgers before their locator.
+// Records the ledgers of a topic's schemas. Skips a deleted topic, whose schema ledgers are deleted
+// before their locator.
 static void schemas_note(struct planning *self, const struct backup_node *node) {
     const char *id = node->path + strlen(SCHEMAS);
     struct proto_schema_locator locator = {0};
@@ -231,7 +234,7 @@ static void open_end_find(struct planning *self, const struct mention *mention,
     rt_buf_append(&plan->strays, RT_BYTES(&stray, sizeof(stray)));
 }
 
-// Returns whether the place still has all pieces.
+// Returns whether the backup place still has all pieces of the ledger.
 static bool is_whole(const struct backup_plan *plan, const struct backup_ledger *ledger) {
     for (size_t i = 0; i < ledger->piece_count; i++) {
         const struct backup_piece *piece = &ledger->pieces[i];
@@ -243,7 +246,8 @@ static bool is_whole(const struct backup_plan *plan, const struct backup_ledger 
     return true;
 }
 
-// Without its metadata, a ledger is recognised by its end.
+// Reuses the pieces that the previous backup has of this ledger. A ledger without metadata is
+// recognised by its last entry and length.
 static void base_take(const struct backup_plan *plan, const struct backup_job *job) {
     const struct backup_ledger *old =
         plan->base ? backup_manifest_find(plan->base, job->end.id) : NULL;
@@ -256,7 +260,8 @@ static void base_take(const struct backup_plan *plan, const struct backup_job *j
     job->ledger->is_cut_short = false;
 }
 
-// Returns false if the ledger has no metadata, or damaged ones. These do not get into the snapshot.
+// Decodes the ledger's metadata. Returns false if they are missing or damaged; damaged ones are
+// left out of the snapshot.
 static bool metadata_decode(struct planning *self, const struct mention *mention,
                             struct proto_ledger_metadata *metadata) {
     struct rt_why why = {{0}};
@@ -326,7 +331,8 @@ static bool lacks_entries(const struct backup_job *job) {
     return job->lacks_end || backup_ledger_entries(job->ledger) <= job->end.last_entry;
 }
 
-// Otherwise the few entries of a topic with a long retention would keep whole packs of others.
+// Marks the sparse packs, whose needed pieces are copied. Otherwise the few entries of a topic with
+// a long retention would keep whole packs of other topics alive.
 static void sparse_packs_find(struct backup_plan *plan) {
     size_t count = plan->packs->count;
     uint64_t *needed = rt_alloc_zero(count + 1, sizeof(*needed));

@@ -42,13 +42,14 @@ struct backup_plan {
     const char *instance;
     uint64_t id;
     bool takes_strays;  // their recovery has failed, so they are taken as they are and cut short
-    // ----
-    // struct backup_stray. If there are any, the rest is missing, and another cut is needed.
+    // ---- A list of struct backup_stray. If it is not empty, the other results are missing, and
+    // another cut is needed.
     struct rt_buf strays;
     struct backup_ledger *ledgers;  // ascending
     size_t ledger_count;
     struct rt_buf jobs;  // struct backup_job
-    // For each of `packs`: little of it is still needed, and that is copied to a new pack.
+    // For each of `packs`: whether so little of it is still needed that this is copied to a new
+    // pack.
     bool *is_sparse;
     uint64_t new_bytes;   // payload that the place lacks
     bool reads_objects;   // of offloaded ledgers
@@ -59,7 +60,7 @@ struct backup_plan {
     struct rt_arena arena;
 };
 
-// RT_EUNSUPPORTED: the ledgers' layout.
+// Fails with RT_EUNSUPPORTED if the ledgers' layout is not supported.
 rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why);
 void backup_plan_fini(struct backup_plan *plan);
 

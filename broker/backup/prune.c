@@ -10,7 +10,8 @@
 
 #define DAY_MS (24 * 3600 * 1000ULL)
 
-// Packs come first: the manifest of a backup that ends meanwhile is then listed, too.
+// Packs are listed before manifests, so that the manifest of a backup that ends meanwhile is
+// listed, too.
 enum { UPLOADS, PACKS, SNAPSHOTS, CHECKPOINTS, MANIFESTS, HOLDS, LISTS };
 static_assert(LISTS == sizeof(((struct backup_prune *)0)->lists) / sizeof(struct backup_listing),
               "one for each");
@@ -323,7 +324,8 @@ static void manifests_deleted(struct backup_prune *self) {
     list(self, HOLDS, on_holds_again);
 }
 
-// A place of 0.4 has no roster until the next backup is stored, and may need room for that one.
+// Returns whether the roster lacks a stored backup. A place written by release 0.4 has no roster
+// until the next backup is stored, and may need free space for that one.
 static bool roster_lags(const struct backup_prune *self) {
     const struct backup_listing *manifests = &self->lists[MANIFESTS];
     const uint64_t newest = self->newest && self->newest->snapshot_size ? self->newest->id : 0;
@@ -351,7 +353,8 @@ void backup_prune_go_on(struct backup_prune *self, rt_err err) {
     doomed_delete(self, false, manifests_deleted);
 }
 
-// The usual rights for a bucket do not include its unfinished uploads.
+// Tolerates a refused listing of unfinished uploads, because the usual rights for a bucket do not
+// include them.
 static void on_listed(struct backup_listing *listing, rt_err err) {
     struct backup_prune *self = prune_of(listing);
     if (err && !(listing->uploads && (err == RT_EACCESS || err == RT_EUNSUPPORTED)))

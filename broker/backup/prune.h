@@ -30,15 +30,17 @@ struct backup_prune {
     const struct backup_place *place;
     const char *instance;
     struct backup_keeping keeping;
-    // The newest manifest or checkpoint, or NULL. It stays with its packs.
+    // The newest manifest or checkpoint, or NULL. It is kept, and so are its packs.
     const struct backup_manifest *newest;
     uint64_t spared_up_to, fallback, last_whole;  // ids of backups that stay in any case
     bool spares_whole;  // only manifests go that are read and found incomplete
-    // A backup that has found the place full, or 0. It stands for the last failed one even if it
-    // has left no pack, since the packs of that one could keep the place full for ever.
+    // The id of a backup that found the place full, or 0. It counts as the last failed backup even
+    // if it has left no pack; otherwise the packs of an earlier failed one could keep the place
+    // full for ever.
     uint64_t failed;
     uint64_t now_ms;
-    // Asks the caller whether it may still delete. It answers with backup_prune_go_on.
+    // Asks the caller whether the pruning may still delete. The caller replies with
+    // backup_prune_go_on.
     void (*confirm)(struct backup_prune *prune);
     // The first error is reported, even if the pruning went on after it.
     void (*done)(struct backup_prune *prune, rt_err err);

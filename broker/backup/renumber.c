@@ -19,8 +19,8 @@
 
 #define QUEUE_FORMER "geminga.queueFormer"  // broker/service/backlogs/placing.c
 
-// Indexes and side logs are made again from the log. A queue that is declared takes a topic only if
-// it has no other queue's id.
+// Properties that the restored topic does not get. Indexes and side logs are rebuilt from the log,
+// and a newly declared queue adopts a topic only if it has no other queue's id.
 static const char *const dropped_properties[] = {"geminga.compaction",
                                                  "geminga.delayed",
                                                  "geminga.log",
@@ -32,7 +32,8 @@ static const char *const dropped_properties[] = {"geminga.compaction",
                                                  BROKER_TXN_RESTORED_KEY,
                                                  BROKER_RESTORED_MARK,
                                                  NULL};
-// Numbers with positions in their names, and those about other clusters.
+// Cursor numbers that are dropped: those with positions in their names, and those about other
+// clusters.
 static const char *const dropped_numbers[] = {
     "geminga.moving.",       "geminga.backlog.failures.",
     "geminga.backlog.mark.", "geminga.told",
@@ -129,7 +130,8 @@ static const char *positions_rewrite(const struct backup_renumbering *ids, const
     return text_take(&out, arena);
 }
 
-// A floor holds from its ledger on, so it goes to the next one that the topic has.
+// Rewrites a list of floors. A floor applies from its ledger on, so it moves to the next ledger
+// that the topic has.
 static const char *floors_rewrite(const struct backup_renumbering *ids, const char *text,
                                   struct rt_arena *arena) {
     struct rt_buf out = {0};
@@ -152,7 +154,7 @@ const char *backup_renumber_setting(const char *key, const char *value, uint64_t
     }
     if (rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL("geminga.sideLog."))) return NULL;
     if (!is_same(key, BROKER_LOG_NONCE) && !is_same(key, BROKER_TOPIC_COPY_OF)) return value;
-    // The first letter chooses defaults of the retention.
+    // Keeps a leading 't' or 'r', which selects defaults of the retention.
     return rt_arena_print(arena, "%.*s%016" PRIx64, *value == 't' || *value == 'r', value, nonce);
 }
 
@@ -167,8 +169,9 @@ static const char *value_rewrite(const struct backup_renumbering *ids, const cha
     return rt_arena_print(arena, "%" PRId64, backup_renumber_position(ids, position).ledger);
 }
 
-// The replay begins where it did. It finds the open transactions and ends them, since no
-// coordinator knows their ids once these count as foreign.
+// Returns where the replay of transactions begins: at the same place as before. The replay finds
+// the open transactions and ends them, since no coordinator knows their ids once these count as
+// foreign.
 static const char *replay_start(const struct backup_renumbering *ids,
                                 const struct proto_ml_info *info, struct rt_arena *arena) {
     const struct backup_renumbered *last = &ids->ledgers[ids->count - 1];
@@ -216,7 +219,8 @@ void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml
 
 // CURSORS
 
-// Returns the partner of a number NAMELedger or NAME.ledger, which has the entry; NULL: none.
+// For a number named NAMELedger or NAME.ledger, returns the matching number that holds the entry
+// id, or NULL.
 static struct proto_ml_number *entry_number_of(struct proto_ml_number *all, size_t count,
                                                const char *name, struct rt_arena *arena) {
     const int stem = (int)strlen(name) - (int)strlen("ledger");
@@ -282,7 +286,8 @@ static bool bit_is_set(const struct proto_ml_ledger_bits *bits, int64_t entry) {
            ((uint64_t)bits->words[entry / 64] >> (entry % 64) & 1);
 }
 
-// A cursor's record has no form for bits.
+// Converts a bit set of acknowledged entries to ranges, because a cursor's record cannot hold bit
+// sets.
 static void bits_add(const struct backup_renumbering *ids, const struct proto_ml_ledger_bits *bits,
                      struct rt_buf *ranges) {
     for (int64_t entry = 0; (size_t)entry / 64 < bits->word_count; entry++) {

@@ -1,5 +1,6 @@
-// The records of one topic of a backup, for a running cluster in which its ledgers have new ids.
-// Entries keep their numbers and their offsets. What names a ledger is rewritten or left out. Pure.
+// Rewrites the records of one topic of a backup for a running cluster, in which its ledgers have
+// new ids. Entries keep their numbers and their offsets. Whatever names a ledger is rewritten or
+// left out. Pure.
 #ifndef GEMINGA_BROKER_BACKUP_RENUMBER_H
 #define GEMINGA_BROKER_BACKUP_RENUMBER_H
 
@@ -8,11 +9,12 @@
 
 #define BACKUP_SCHEMAS_ROOT "/schemas/"
 
-// The paths of the records of a topic or partition. The last two are those of its whole topic.
+// Return the paths of the records of a topic or partition. For a partition, the last two are those
+// of its partitioned topic.
 const char *backup_topic_path(const struct broker_name *name, struct rt_arena *arena);
 const char *backup_partitioned_path(const struct broker_name *name, struct rt_arena *arena);
 const char *backup_schema_path(const struct broker_name *name, struct rt_arena *arena);
-// "": the topic has no such property.
+// Returns the property's value, or "" if the topic has no such property.
 const char *backup_property(const struct proto_ml_info *info, const char *key,
                             struct rt_arena *arena);
 
@@ -24,8 +26,9 @@ struct backup_renumbering {
     size_t count;                             // at least 1
 };
 
-// A position in a trimmed ledger stays, if it lies in front of the new ledgers, too. Other
-// positions outside of the topic's ledgers become the end of the ledger before them.
+// Translates a position to the new ledger ids. A position in a trimmed ledger is unchanged if it
+// also precedes the new ledgers. Other positions outside the topic's ledgers become the end of the
+// ledger before them.
 struct proto_ml_position backup_renumber_position(const struct backup_renumbering *ids,
                                                   struct proto_ml_position position);
 // Whether the positions in this ledger remain distinct and in order.
@@ -38,7 +41,8 @@ const char *backup_renumber_setting(const char *key, const char *value, uint64_t
 // `info` has a row for each of `ids`, and no pages. `mark` is the value of BROKER_RESTORED_MARK.
 void backup_renumber_topic(const struct backup_renumbering *ids, struct proto_ml_info *info,
                            const char *mark, uint64_t nonce, struct rt_arena *arena);
-// Returns the offset that a group's mirror shows; -1: none, or the cursor is no mirror.
+// Returns the offset that a group's mirror shows, or -1 if it has none or the cursor is not a
+// mirror.
 int64_t backup_mirror_offset(const struct proto_ml_acks *state);
 // Moves the latest state of a cursor into its record. `compacted` is the new id of the compacted
 // ledger, if the cursor names one.

@@ -14,7 +14,7 @@
 
 enum { CUTS_MAX = 5, TICK_MS = 1000 };
 
-// What a cancellation has to end, besides requests to the place.
+// What the run is waiting for. A cancellation has to end that, besides requests to the place.
 enum waiting { AT_OTHER, AT_PIN, AT_INSTANCE, AT_CUT, AT_COUNTER, AT_UPLOAD };
 
 struct backup_run {
@@ -142,7 +142,8 @@ void backup_run_cancel(struct backup_run *self, const char *reason) {
     stop(self, RT_ECANCELED, reason);
 }
 
-// Once the manifest is being written, the confirmation behind it decides.
+// Stops the run, unless the manifest is being written: then the confirmation of the pin after that
+// write decides.
 static void pin_lost(struct backup_pin *pin) {
     struct backup_run *self = rt_container_of(pin, struct backup_run, pin);
     if (self->is_committing && !self->is_stored) return;
@@ -241,7 +242,8 @@ static void prune(struct backup_run *self, const struct backup_manifest *newest,
 
 // A FULL PLACE
 
-// The last checkpoint stays with the packs that the plan has taken from it.
+// Prunes to free space, but keeps the last checkpoint and the packs that the plan has taken from
+// it.
 static void on_fallback(struct backup_fallback *fallback, uint64_t id) {
     struct backup_run *self = rt_container_of(fallback, struct backup_run, fallback);
     if (has_failed(self, RT_OK, NULL)) return;
@@ -252,7 +254,8 @@ static void on_fallback(struct backup_fallback *fallback, uint64_t id) {
     prune(self, &self->planned, id ? 0 : UINT64_MAX, id);
 }
 
-// Called first after each write. Returns true if the run has ended, or ends after making room.
+// Called first after each write. Returns true if the run has ended, or will end after pruning a
+// full place.
 static bool write_has_failed(struct backup_run *self, rt_err err, const struct rt_why *why) {
     if (err != RT_ENOSPACE || self->err) return has_failed(self, err, why);
     self->waiting = AT_OTHER;
@@ -297,7 +300,8 @@ static void on_still_pinned(struct backup_run *self, rt_err err) {
     }
     if (has_failed(self, err, &self->pin.why)) return;
     self->is_stored = true;
-    // Incomplete backups displace only each other. `last_whole` may miss one that was listed late.
+    // An incomplete backup may displace only incomplete ones, so all up to `last_whole` are kept.
+    // `last_whole` may miss a backup that was listed late.
     prune(self, &self->manifest, self->gaps.text[0] ? self->manifest.last_whole : 0, 0);
 }
 
@@ -319,7 +323,7 @@ static void on_read_back(struct object_get *get, rt_err err) {
     if (!has_failed(self, err, &get->why)) pin_confirm(self, on_pinned_for_manifest);
 }
 
-// A bucket may put each new object into an archive.
+// Reads a byte of the snapshot back, because a bucket may archive each new object.
 static void on_snapshot_saved(struct backup_save *done, rt_err err) {
     struct backup_run *self = rt_container_of(done, struct backup_run, save);
     if (write_has_failed(self, err, &done->why)) return;
@@ -393,7 +397,8 @@ static void on_counter(struct ledger_store_op *op, rt_err err) {
     if (!has_failed(self, err, &self->work_why)) upload(self, op->ledger);
 }
 
-// Cursors may name deleted ledgers with far higher ids than any ledger that exists.
+// Reads the counter of ledger ids, because cursors may name deleted ledgers with far higher ids
+// than any ledger that exists.
 static void counter_read(struct backup_run *self) {
     if (self->cut.next_ledger) return upload(self, self->cut.next_ledger);
     self->waiting = AT_COUNTER;
@@ -511,7 +516,8 @@ static void on_base(struct backup_base *base, rt_err err) {
     struct backup_run *self = rt_container_of(base, struct backup_run, base);
     if (has_failed(self, err, &base->why)) return;
     self->manifest.id = base->next_id;  // becomes the time of the cut, unless clocks differ
-    // Runs that keep failing must not fill the place with packs. All backups stay for now.
+    // Prunes the packs of failed runs, so that repeated failures do not fill the place. No backup
+    // is deleted here.
     if (backup_listing_unfinished(&base->packs, &base->manifests))
         return prune(self, base->manifest, UINT64_MAX, 0);
     scrub(self);

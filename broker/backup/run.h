@@ -23,17 +23,18 @@ struct backup_host {
     struct topic_policies *policies;  // may be NULL
     const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
     const char *broker, *cluster, *release;
-    // The start of a standalone, or 0. Older ephemeral records are those of a process that was
+    // The start time of a standalone, or 0. Older ephemeral records belong to a process that was
     // killed, which may have had another id.
     int64_t alone_since_ms;
     // As in struct backup_cut. With it, the run recovers no ledger.
     rt_err (*derive)(struct backup_cut *cut);
-    // A cut is taken, and none of its ledgers has been read. May be NULL.
+    // Called when a cut has been taken, before any of its ledgers is read. May be NULL.
     void (*has_cut)(struct backup_host *host, const struct backup_cut *cut);
-    // The run has the pin, and its progress can be seen. May be NULL.
+    // Called when the run has the pin, so that its progress is visible. May be NULL.
     void (*pinned)(struct backup_host *host);
-    // The run is over but for its pin. `result` is as backup_run_describe gives it, and borrowed.
-    // RT_ENOTFOUND with an id in the result: the backup is stored, but incomplete.
+    // Called when the run is over, while it still has its pin. `result` is as from
+    // backup_run_describe, and borrowed. RT_ENOTFOUND with an id in the result means that the
+    // backup is stored, but incomplete.
     void (*ended)(struct backup_host *host, rt_err err, json_t *result);
 };
 
@@ -47,10 +48,11 @@ struct backup_run_options {
     bool needs_mark;
 };
 
-// Copies the options. RT_EINVAL: the URL.
+// Starts a backup, and copies the options. Fails with RT_EINVAL if the URL is invalid.
 rt_err backup_run_start(struct backup_host *host, const struct backup_run_options *options,
                         struct backup_run **run, struct rt_why *why);
-// Returns a new reference: broker/backup/README.md, "The admin API".
+// Returns a new reference to the run's state, in the format of broker/backup/README.md, "The admin
+// API".
 json_t *backup_run_describe(const struct backup_run *self);
 // `ended` follows soon, unless it has been called.
 void backup_run_cancel(struct backup_run *self, const char *reason);

@@ -18,7 +18,7 @@ static void on_damage(struct backup_verify *verify, const char *key, const char 
     unusable_note(rt_container_of(verify, struct backup_scrub, verify), verify->pack, reason);
 }
 
-// A pack that cannot be read now is not known to be stored.
+// A pack that cannot be read now counts as unusable, because it is not known to be stored.
 static void on_verified(struct backup_verify *verify, rt_err err) {
     struct backup_scrub *self = rt_container_of(verify, struct backup_scrub, verify);
     if (verify->is_interrupted) unusable_note(self, verify->pack, rt_err_text(err));

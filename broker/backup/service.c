@@ -178,7 +178,7 @@ static void retry_later(struct backup_service *self) {
                      rt_backoff_ns(pauses, ++self->failures, rt_loop_random(self->loop));
 }
 
-// RT_EBUSY: another backup is running.
+// Records the result of an attempt. Ignores RT_EBUSY, which means that another backup is running.
 static void attempt_note(struct backup_service *self, rt_err err, const char *why) {
     if (err == RT_EBUSY) return;
     self->failed_ms = err ? wall_ms(self) : 0;
@@ -260,7 +260,8 @@ static json_t *key_source_of(const struct broker_config *config) {
                      json_string_nocheck(config->backup.key_file));
 }
 
-// The key is read again only for another place or file, which trial.h has checked it for.
+// Reads the key again, but only if the place or the key file has changed; trial.h has checked the
+// key for such a change.
 static rt_err key_renew(struct backup_service *self, struct rt_why *why) {
     const struct broker_config *config = self->options.config;
     json_t *source = key_source_of(config);
@@ -316,7 +317,8 @@ static uint64_t interval_s(const struct backup_service *self) {
     return is_set(config->url) ? config->interval_s : 0;
 }
 
-// A time in the future is from a broker with another clock.
+// Returns whether a scheduled backup is due. A last time in the future comes from a broker with
+// another clock.
 static bool is_due(const struct backup_service *self) {
     uint64_t last_ms = number_of(self->status, "scheduledMs"), now_ms = wall_ms(self);
     if (!interval_s(self) || !self->status || self->run || rt_loop_now(self->loop) < self->retry_ns)
@@ -396,7 +398,7 @@ struct backup_state backup_service_state(const struct backup_service *self) {
     if (self->failed_ms > whole_ms) state.error = self->failure.text;
     state.since_ms = state.last_ms;
     if (!state.interval_s) return state;
-    // A backup to another place does not make up for the schedule.
+    // Only scheduled backups count here; one to another place does not replace them.
     state.failures = number_of(self->status, "scheduledFailures");
     state.since_ms = number_of(self->status, "scheduledMs");
     if (!state.since_ms) state.since_ms = number_of(self->status, "scheduledSinceMs");

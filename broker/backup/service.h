@@ -32,7 +32,8 @@ rt_err backup_config_read_now(struct rt_machine *machine, const struct broker_co
                               struct backup_key *key, struct rt_why *why);
 
 struct backup_service *backup_service_open(const struct backup_service_options *options);
-// Dynamic options have changed. A running backup keeps its place and key. `self` may be NULL.
+// Called when dynamic options have changed. A running backup keeps its place and key. `self` may be
+// NULL.
 void backup_service_reconfigure(struct backup_service *self);
 // Whether the last backup of the schedule went to this place.
 bool backup_service_has_used(const struct backup_service *self, const char *url);
@@ -45,24 +46,26 @@ struct backup_request {
     // Set by the caller, and borrowed for the call.
     const char *url;               // NULL: geminga.backupUrl
     const struct backup_key *key;  // NULL: geminga.backupKeyFile
-    // The backup has the pin. RT_EBUSY: another one is running. RT_ECANCELED: the broker stops.
+    // Called when the backup has the pin. Fails with RT_EBUSY if another backup is running, and
+    // with RT_ECANCELED if the broker stops.
     void (*begun)(struct backup_request *request, rt_err err);
     // ----
     json_t *run;  // its description, valid in `begun`
     struct rt_why why;
 };
 // Sets the place and the key from the body of an HTTP request, which may be NULL. The request
-// borrows from `body` and `key`. RT_EINVAL.
+// borrows from `body` and `key`. Fails with RT_EINVAL.
 rt_err backup_request_read(struct backup_request *request, json_t *body, struct backup_key *key);
-// Adds what broker.conf says. `key` is that of backup_config_read_now. RT_EINVAL: no place or key.
+// Builds `options` from the request and broker.conf. `key` comes from backup_config_read_now. Fails
+// with RT_EINVAL if there is no place or no key.
 rt_err backup_request_options(struct backup_request *request,
                               const struct broker_config_backup *config,
                               const struct backup_key *key, struct backup_run_options *options);
-// Begins a backup. Its progress is in the pin, and its result in the status record. After an error
-// `begun` is not called: those above, RT_EINVAL, and RT_EUNSUPPORTED for this cluster.
+// Begins a backup. Its progress is in the pin, and its result in the status record. Fails, without
+// calling `begun`, with the errors above, RT_EINVAL, or RT_EUNSUPPORTED for this cluster.
 rt_err backup_service_begin(struct backup_service *self, struct backup_request *request);
 
-// With a schedule, all but `last_ms` is about the backups to its place.
+// With a schedule, all members except `last_ms` describe the backups to the schedule's place.
 struct backup_state {
     uint64_t last_ms;     // wall clock of the last backup's cut; 0: there is none
     uint64_t since_ms;    // the last one, or since when one has been tried; 0: none is expected

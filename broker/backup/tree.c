@@ -8,7 +8,7 @@
 
 enum { READS_MAX = 64, PAGE_BYTES = 256 << 10 };
 
-// Most nodes have the same list, so each is kept once.
+// Most nodes have the same ACL, so each distinct ACL is stored once.
 struct backup_acl {
     struct backup_acl *next;
     struct proto_zk_acls list;
@@ -52,7 +52,8 @@ struct backup_node *backup_tree_find(const struct backup_tree *tree, const char 
     return node && node->exists ? node : NULL;
 }
 
-// Below the ledgers' root only the ledgers are. The records of bookies may have other rights.
+// Returns whether the copy needs this node. Below the ledgers' root it needs only the ledgers; the
+// records of bookies may have other access rights.
 static bool is_needed(const struct backup_tree *tree, struct rt_bytes path) {
     const struct rt_bytes root = rt_bytes_of(tree->ledgers_root);
     if (path.size <= root.size || !meta_path_is_within(path, root))
@@ -187,7 +188,7 @@ static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk
     change_note(reading->tree, node);
     rt_free(node->answer);
     node->answer = NULL;
-    // A buffer that grows by itself would be much larger than most records.
+    // Allocates the exact size, because a buffer's usual growth would far exceed most records.
     node->data.size = node->data.capacity = reply->body.data.size;
     node->data.data = rt_realloc(node->data.data, node->data.size + 1);
     if (node->data.size) memcpy(node->data.data, reply->body.data.data, node->data.size);

@@ -22,7 +22,7 @@ struct backup_node {
     struct rt_buf data;
     const struct proto_zk_acls *acl;  // NULL below the ledgers' root
     struct rt_list noted, change;
-    // The owner's, from rt_alloc: what it has made of `data`. Is freed when the node is read again.
+    // The owner's parsed form of `data`, from rt_alloc. Freed when the node is read again.
     struct backup_answer *answer;
 
     struct rt_list wanted;  // private from here
@@ -37,8 +37,8 @@ struct backup_tree {
     const char *ledgers_root;
     bool collects_changes;
     bool syncs;  // the copy has every change that was committed before it was opened
-    // Called whenever the copy becomes quiet, and with an error, after which it is useless. `why`
-    // explains the error.
+    // Called whenever the copy becomes quiet, and on an error, after which the copy is useless.
+    // `why` explains the error.
     void (*changed)(struct backup_tree *tree, rt_err err);
     // ----
     struct meta_client *client;  // has a session of its own, which the owner may use

@@ -31,7 +31,8 @@ enum step {
     WITNESS_DELETE,
     END
 };
-// A write marks a folder as a store, so the other brokers read first.
+// The steps of each broker in a trial. The other brokers read first, because a write marks a folder
+// as a store.
 static const enum step scripts[][7] = {
     [STORE_TRIAL_FIRST] = {MARK_SEEK, WRITE, READ, DELETE, KEY_CHECK, WITNESS_WRITE, END},
     [STORE_TRIAL_OTHER] = {WITNESS_READ, WRITE, READ, DELETE, END, END, END},
@@ -70,7 +71,8 @@ struct store_trial_state {
 
 // THE CHECKS, on a worker
 
-// A key of one driver takes precedence over the general one, also if only broker.conf has it.
+// Fails if the option would have no effect: a driver's own key takes precedence over the general
+// one, even if only broker.conf sets it.
 static rt_err effect_check(const json_t *values, const char *name, const char *in_effect,
                            struct rt_why *why) {
     const char *wanted = rt_json_text_of(values, name);
@@ -239,7 +241,7 @@ static void step_run(struct store_trial_state *self) {
     }
 }
 
-// A step may have several requests.
+// Rearms the timeout, because a step may have several requests.
 static void limit_fire(struct rt_timer *timer) {
     struct store_trial_state *self = rt_container_of(timer, struct store_trial_state, limit);
     rt_timer_after(timer, GIVEN_UP_POLL_MS * RT_NS_PER_MS);

@@ -22,12 +22,12 @@ struct store_trial {
     enum store_trial_part part;
     uint64_t witness;  // the same in all parts
     bool is_of_copy;   // the stores may be the original's, so only values and files are checked
-    // Only for the first part. The cluster's newest backup at the place must have the new key.
+    // Only for STORE_TRIAL_FIRST: the cluster's newest backup at the place must have the new key.
     const char *instance;  // NULL: it has none
     unsigned used;         // kinds of the places whose folder must have the mark of a store
     void (*done)(struct store_trial *trial, rt_err err);
-    // ----
-    // Equal on two brokers if they have the same backup key, and both or neither has each place.
+    // ---- A fingerprint. It is equal on two brokers if they have the same backup key, and each
+    // place is set on both or on neither.
     uint32_t print;
     unsigned witnessed;  // kinds of the places that may have the witness
     struct rt_why why;

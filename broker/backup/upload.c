@@ -6,7 +6,7 @@
 #include "runtime/backoff.h"
 
 enum { SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };
-// Checkpoints are at least this far apart, and add at most this part to the upload.
+// Checkpoints are at least CHECKPOINT_MS apart, and add at most 1/CHECKPOINT_SHARE to the upload.
 enum { CHECKPOINT_MS = 10000, CHECKPOINT_SHARE = 20 };
 
 static void pump(struct backup_upload *self);
@@ -210,8 +210,9 @@ static void job_cut_short(struct backup_worker *worker, rt_err err) {
     job_end(worker, true);
 }
 
-// A bookie that restarts is worth a short wait, but one that is gone may have many ledgers.
-// An offload store has repeated its request. It gets more time only if it has worked in this run.
+// Tries the other copy, retries, or gives the ledger up. Retries are brief: a bookie may be
+// restarting, but one that is gone may have many ledgers. An offload store has already retried, and
+// gets more time only if it has worked in this run.
 static void read_failed(struct backup_worker *worker, rt_err err) {
     struct backup_upload *self = worker->upload;
     worker->has_doubt |= err != RT_ENOTFOUND && err != RT_ECORRUPT;
@@ -316,7 +317,8 @@ static bool has_room(struct backup_upload *self) {
     return self->pack.size < self->pack_bytes;
 }
 
-// Returns when the worker may go on. UINT64_MAX: it waits for something else than time.
+// Runs the worker's steps. Returns the time at which it may go on, or UINT64_MAX if it waits for
+// something other than time.
 static uint64_t worker_run(struct backup_worker *worker) {
     struct backup_upload *self = worker->upload;
     while (!self->err && has_room(self) && !worker->is_busy && (worker->job || has_jobs(self))) {

@@ -9,7 +9,8 @@
 #include "broker/backup/checkpoint.h"
 #include "broker/backup/reader.h"
 
-// A pack ends with the pieces that reach this size. It is larger in a backup of many terabytes.
+// A pack is closed once its pieces reach BACKUP_PACK_BYTES. Packs are larger in a backup of many
+// terabytes.
 enum { BACKUP_WORKERS = 8, BACKUP_PACK_BYTES = 8 << 20 };
 
 // Works on one ledger after the other.
@@ -65,7 +66,7 @@ struct backup_upload {
 };
 
 void backup_upload_start(struct backup_upload *self);
-// Before done. The caller also ends the requests of the place's store.
+// Call this only before `done`. The caller also ends the requests of the place's store.
 void backup_upload_cancel(struct backup_upload *self);
 
 #endif

@@ -6,7 +6,7 @@
 #include "runtime/mem.h"
 
 enum { WINDOW_BYTES = 8 << 20 };  // neighbours in a pack are read together
-// The budget of a partial check counts bytes, and a request as so many more.
+// The budget of a partial check is in bytes, and each request costs REQUEST_BYTES extra.
 enum { REQUEST_BYTES = 512 << 10, BUDGET_MIN = 16 << 20 };
 
 struct located {

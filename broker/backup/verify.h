@@ -20,8 +20,8 @@ struct backup_verify {
     double share;  // of a partial check, which also reads some packs if this is 0
     // Called at most once for each object that is missing, damaged or archived. May be NULL.
     void (*damaged)(struct backup_verify *verify, const char *key, const char *reason);
-    // RT_ECORRUPT: there was damage, or the backup is incomplete. RT_EACCESS: the key is wrong.
-    // After this and other errors the check is incomplete.
+    // Fails with RT_ECORRUPT if there was damage or the backup is incomplete, and with RT_EACCESS
+    // if the key is wrong. After RT_EACCESS and other errors the check is incomplete.
     void (*done)(struct backup_verify *verify, rt_err err);
     // ----
     uint64_t total_bytes, checked_bytes, entries, nodes;

@@ -57,7 +57,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
 
 // READING AND DELETING
 
-// Returns the name of the bundle or broker; NULL: the path is a root without records.
+// Returns the name of the bundle or broker in `path`, or NULL if the path is not below `root`.
 static const char *name_in(const char *path, const char *root) {
     size_t size = strlen(root);
     return strncmp(path, root, size) == 0 && path[size] == '/' ? path + size + 1 : NULL;
@@ -68,7 +68,8 @@ static void step_delete(struct broker_load_history *history) {
                        rt_bytes_of(history->step->path), -1, on_done);
 }
 
-// A record that cannot be parsed says nothing about the bundles.
+// Returns whether the namespace's policies show that the bundle has been split. Returns false if
+// they cannot be parsed.
 static bool is_split(struct rt_bytes policies, const char *path) {
     struct broker_range range;
     json_t *record = NULL;
@@ -81,7 +82,8 @@ static bool is_split(struct rt_bytes policies, const char *path) {
     return is_gone;
 }
 
-// A namespace has local policies from its first lookup until its deletion.
+// Deletes the bundle's record if it was split or its namespace is gone. A namespace has local
+// policies from its first lookup until its deletion.
 static void on_policies(struct meta_record_op *op, rt_err err) {
     struct broker_load_history *history = history_of(op);
     bool is_gone = err ? err == RT_ENOTFOUND : is_split(op->data, history->step->path);
@@ -89,8 +91,9 @@ static void on_policies(struct meta_record_op *op, rt_err err) {
     next(history);
 }
 
-// A bundle without a broker is remembered for an hour, and anew by each leader that reads its
-// record. Only its namespace tells whether it still exists.
+// Deletes the record of a bundle or broker that is gone. A bundle without a broker is remembered
+// for an hour, and anew by each leader that reads its record, so only its namespace tells whether
+// it still exists.
 static void sweep(struct broker_load_history *history, const char *path) {
     const struct broker_load_cluster *cluster = &history->peers->cluster;
     const char *bundle = name_in(path, bundles_root), *broker = name_in(path, brokers_root);

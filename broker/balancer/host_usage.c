@@ -108,8 +108,7 @@ static const char *group_file_read(const struct rt_cgroup_files *files, const ch
     return file_read(((const struct group_files *)files)->machine, path, arena);
 }
 
-// Adds up the interfaces whose speed is known. That of virtual ones is often not, and then they do
-// not count.
+// Adds up the interfaces whose speed is known, which often excludes virtual ones.
 static void network_read(struct rt_machine *machine, const char *network, double gigabits,
                          struct rt_arena *arena, struct broker_host_sample *sample) {
     struct rt_bytes name;
@@ -156,7 +155,8 @@ void broker_host_usage(const struct broker_host_sample *before,
     double kbit_in = per_second(before->in_bytes, now->in_bytes, seconds) * 8 / 1000;
     double kbit_out = per_second(before->out_bytes, now->out_bytes, seconds) * 8 / 1000;
     double cpus = per_second(before->cpu_s, now->cpu_s, seconds);
-    // A little more than all is measured at times. Pulsar's brokers would give this one no bundles.
+    // Caps the usage, which is sometimes measured a little above 100%. Pulsar's brokers would then
+    // give this broker no bundles.
     if (cpus > now->cpus) cpus = now->cpus;
     usage[BROKER_LOAD_CPU] = (struct broker_load_usage){100 * cpus, 100 * now->cpus};
     usage[BROKER_LOAD_MEMORY] = (struct broker_load_usage){now->memory_mib, now->memory_mib_max};

@@ -15,7 +15,7 @@ struct broker_host_sample {
     double in_bytes, out_bytes, kbit_max;
 };
 
-// Texts of the files in which Linux has them; "": the file does not exist.
+// The contents of the Linux files with these counters; "" if a file does not exist.
 struct broker_host_files {
     const char *proc_stat;  // /proc/stat
     const char *statm;      // /proc/self/statm

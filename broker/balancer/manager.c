@@ -113,9 +113,9 @@ static void on_moved(struct broker_load_request *request, int status) {
     if (!manager->sending) manager_free(manager);
 }
 
-// Pulsar's brokers send a request with a destination back to the leader. So if one of the two is
-// Pulsar's, the owner only gives up the bundle, and the next lookup at the leader finds the
-// destination.
+// Returns the admin path that moves the bundle. Pulsar's brokers send a request with a destination
+// back to the leader. So if either broker is Pulsar's, the owner only gives up the bundle, and the
+// next lookup at the leader finds the destination.
 static const char *move_path(struct move *move, const struct broker_peer *from,
                              const struct broker_peer *to) {
     bool is_direct = broker_peer_takes_bundles(from) && broker_peer_takes_bundles(to);
@@ -162,9 +162,9 @@ static void move_begin(struct broker_load_manager *manager, struct broker_load_m
     broker_load_moved(planned, rt_loop_now(manager->loop));
 }
 
-// SPLITTING. The owner keeps all parts; they may move in the next rounds.
+// SPLITTING. The owner keeps all new bundles; they may move in the next rounds.
 
-// Returns a JSON array; NULL: the bundle is split in the middle.
+// Returns the cut points as a JSON array, or NULL if the bundle is split in the middle.
 static const char *cuts_print(const struct broker_load_split *split, struct rt_arena *arena) {
     const char *text = "";
     for (unsigned i = 0; i < split->cut_count; i++)

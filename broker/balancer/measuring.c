@@ -66,7 +66,8 @@ static double work_read(struct broker_traffic *traffic) {
     return broker_load_meter_read(&sampled->topic.meter, sum + sampled->topic.work);
 }
 
-// The topics of the leader do not move with their bundle.
+// Adds a topic's load to its bundle. The leader's topics get no spot_add, because they do not move
+// with their bundle.
 static void topic_add(struct broker_measuring *measuring, const struct broker_topic *topic) {
     double work = work_read(topic->in) + work_read(topic->out);
     struct broker_load_stats *stats =

@@ -118,7 +118,8 @@ static void tiering_read(broker_log_property_fn *property, const void *source,
         configs->tiering = BROKER_LOG_NOT_TIERED;
 }
 
-// The default retention counts from arrival, so that old timestamps alone never delete a record.
+// Sets whether retention may go by the records' timestamps. The default retention counts from
+// arrival, so that old timestamps alone never delete a record.
 static void timestamp_retention_read(broker_log_property_fn *property, const void *source,
                                      struct broker_log_configs *configs) {
     struct rt_bytes request = property(source, BROKER_LOG_CONFIG_PREFIX "retention.by.timestamps");
@@ -207,7 +208,7 @@ struct rt_bytes broker_log_layered_property(const void *layers, const char *key)
     return is_exempt ? own : inherited;
 }
 
-// A negative limit is none.
+// Returns whether `limit` is lower than `than`. A negative value means no limit.
 static bool is_lower(int64_t limit, int64_t than) {
     return limit >= 0 && (than < 0 || limit < than);
 }

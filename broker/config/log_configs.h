@@ -10,10 +10,10 @@
 #define BROKER_LOG_DEFAULT_PREFIX "kafka.default."
 // Random text, on topics that were created through Kafka's or RocketMQ's protocol.
 #define BROKER_LOG_NONCE "geminga.kafkaNonce"
-// Begins the nonce of a topic whose retention.ms goes by timestamps unless its config says
-// otherwise. A property of its own would make clusters of release 0.3 refuse the topic's copy.
+// The nonce's prefix on a topic whose retention.ms goes by timestamps unless its config says
+// otherwise. A separate property would make clusters of release 0.3 refuse the topic's copy.
 #define BROKER_LOG_NONCE_OF_TIMESTAMPS "t"
-// Begins that of RocketMQ's topics: 72 hours are the default retention, and entries get the
+// The nonce's prefix on RocketMQ's topics: their default retention is 72 hours, and entries get the
 // broker's time.
 #define BROKER_LOG_NONCE_OF_ROCKETMQ "r"
 // On a managed ledger that a client has used by offset, and on its partitioned topic.
@@ -26,7 +26,7 @@
 enum { BROKER_LOG_REPLICAS_MAX = 32 };
 enum { BROKER_LOG_UNSET = -2, BROKER_LOG_RETENTION_MS = 7 * 24 * 3600 * 1000 };
 
-// By remote.storage.enable and remote.log.copy.disable.
+// Derived from remote.storage.enable and remote.log.copy.disable.
 enum broker_log_tiering { BROKER_LOG_TIERED_BY_POLICY, BROKER_LOG_TIERED, BROKER_LOG_NOT_TIERED };
 
 struct broker_log_configs {
@@ -37,7 +37,7 @@ struct broker_log_configs {
     int64_t message_bytes_max;   // max.message.bytes; BROKER_LOG_UNSET: the listener's default
     // How far a record's timestamp may be from the broker's clock; INT64_MAX: any.
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
-    // BROKER_LOG_UNSET: the namespace or the broker decides. A retention of -1 has no limit.
+    // With BROKER_LOG_UNSET the namespace or the broker decides. A retention of -1 has no limit.
     int64_t retention_ms, retention_bytes, segment_ms, segment_bytes;
     int64_t source_retention_ms;   // BROKER_LOG_SOURCE_RETENTION; 0: not set
     int64_t default_retention_ms;  // that of the protocol that has created the topic
@@ -65,12 +65,14 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
 bool broker_log_is_marked(broker_log_property_fn *property, const void *source);
 // A broker_log_property_fn for a JSON object, which may be NULL.
 struct rt_bytes broker_log_json_property(const void *properties, const char *key);
-// One for two JSON objects. A member of `patch` precedes that of `properties`, also if it is null.
+// A property source of two JSON objects. A member of `patch` overrides that of `properties`, even
+// if it is null.
 struct broker_log_patched {
     const void *properties, *patch;
 };
 struct rt_bytes broker_log_patched_property(const void *patched, const char *key);
-// One that takes what `property` lacks from the defaults among a namespace's properties.
+// A property source that takes what `property` lacks from the defaults among a namespace's
+// properties.
 struct broker_log_layers {
     broker_log_property_fn *property;
     const void *source;
@@ -80,11 +82,11 @@ struct rt_bytes broker_log_layered_property(const void *layers, const char *key)
 // Returns the default of the config with the property `key`; `data` NULL: the namespace has none.
 struct rt_bytes broker_log_default_property(const void *space_properties, const char *key);
 
-// -1: no limit. If one is 0, nothing is kept.
+// A limit of -1 means no limit. If either is 0, nothing is kept.
 struct broker_retention {
     int64_t ms, bytes;
 };
-// Returns that of a topic without configs: the namespace's. If that keeps nothing, it is
+// Returns the retention of a topic without configs: the namespace's. If that keeps nothing, it is
 // default_retention_ms, or source_retention_ms if that is longer.
 struct broker_retention broker_log_retention_default(struct broker_retention inherited,
                                                      const struct broker_log_configs *configs);

@@ -1,5 +1,6 @@
-// A namespace's defaults for Kafka's topics (log_configs.h) hold for each topic that is read by
-// offset. Another protocol exempts a topic from them before its reads would cost messages. Pure.
+// A namespace's defaults for Kafka's topics (log_configs.h) apply to each topic that is read by
+// offset. Another protocol exempts a topic from them before its own reads by offset would make the
+// topic lose messages. Pure.
 #ifndef GEMINGA_BROKER_CONFIG_LOG_EXEMPTION_H
 #define GEMINGA_BROKER_CONFIG_LOG_EXEMPTION_H
 

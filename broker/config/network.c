@@ -28,7 +28,8 @@ static bool bind_parse(struct bind *bind) {
     return is_valid;
 }
 
-// Port 0 is another free port each time.
+// Returns whether two addresses name the same socket. Port 0 never does, since it picks another
+// free port each time.
 static bool is_same_socket(const struct rt_address *a, const struct rt_address *b) {
     return a->port && a->port == b->port &&
            (strcmp(a->host, b->host) == 0 ||

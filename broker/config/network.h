@@ -29,7 +29,7 @@ void broker_ports_plan(const struct broker_config *config, bool is_web, const ch
                        const char *listen_tls, struct rt_arena *arena,
                        struct broker_port_plans *plans);
 
-// Checks geminga.trustedProxyNetworks, which each key that reads a client's address needs.
+// Checks geminga.trustedProxyNetworks, which every option that reads a client's address requires.
 rt_err broker_trusted_proxies_check(const struct broker_config *config, struct rt_why *why);
 // Checks bindAddresses, the certificates of its ports, and geminga.trustedProxyNetworks. Blocks.
 rt_err broker_network_check_now(const struct broker_config *config, struct rt_why *why);

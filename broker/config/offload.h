@@ -6,7 +6,7 @@
 #include "broker/storage/offload/places.h"
 
 struct offload_places broker_config_offload_places(const struct broker_config *config);  // borrows
-// RT_EINVAL: the offload driver can never work with these settings.
+// Fails with RT_EINVAL if the offload driver can never work with these settings.
 rt_err broker_config_offload_check(const struct broker_config *config, struct rt_machine *machine,
                                    struct rt_why *why);
 

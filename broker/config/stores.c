@@ -60,7 +60,7 @@ unsigned broker_store_option_kind(const struct rt_option *option) {
 
 // VALUES
 
-// Takes file:/PATH and file:///PATH. NULL: the value is neither.
+// Returns the path of file:/PATH or file:///PATH, or NULL if the value is neither.
 static const char *secret_path(const char *value) {
     if (strncmp(value, SECRET_SCHEME, strlen(SECRET_SCHEME)) != 0) return NULL;
     const char *path = value + strlen(SECRET_SCHEME);
@@ -116,8 +116,8 @@ json_t *broker_stores_select(const json_t *values, unsigned kinds) {
 
 // APPLYING
 
-// Links are not resolved: Kubernetes mounts secrets through them, and only the operator of the
-// machine can make one.
+// Checks that `path` is inside `folder`. Links are not resolved: Kubernetes mounts secrets through
+// them, and only the operator of the machine can make one.
 static rt_err folder_check(const char *folder, const char *path, struct rt_why *why) {
     size_t size = strlen(folder);
     while (size && folder[size - 1] == '/') size--;
@@ -130,8 +130,9 @@ static rt_err folder_check(const char *folder, const char *path, struct rt_why *
                       folder);
 }
 
-// A refused file is replaced by the folder, which cannot be read as a key. An empty text or the
-// value of broker.conf would give the store other credentials, and backups another key.
+// Sets the option to `path` or, if that is refused, to the folder, which cannot be read as a key.
+// An empty text or the value of broker.conf would give the store other credentials, and backups
+// another key.
 static rt_err key_file_set(const char *folder, const struct rt_option *option, const char *path,
                            struct broker_config *config, struct rt_why *why) {
     const rt_err err = folder_check(folder, path, why);

@@ -24,27 +24,27 @@ enum {
 };
 unsigned broker_store_option_kind(const struct rt_option *option);  // 0: another option, or NULL
 
-// Checks a value before it is stored. `why` never repeats a secret. RT_EINVAL.
+// Checks a value before it is stored. Fails with RT_EINVAL; `why` never repeats a secret.
 rt_err broker_store_value_check(const struct rt_option *option, const char *value,
                                 struct rt_why *why);
 // Returns the members of `values` that are options of these kinds, as a new reference.
 json_t *broker_stores_select(const json_t *values, unsigned kinds);
-// Adds the offload store of `before` to the former ones in `after`. RT_ETOOBIG. RT_EINVAL: both
-// stores name one file for different secrets.
+// Adds the offload store of `before` to the former ones in `after`. Fails with RT_ETOOBIG, or with
+// RT_EINVAL if both stores name one file for different secrets.
 rt_err broker_stores_remember(const json_t *before, json_t *after, struct rt_why *why);
 
-// Sets all options of these kinds in `config`, and returns the first error. A secret that cannot
-// be read keeps the name of its file, so its store refuses requests and no other one gets them.
-// A text keeps its address if its value stays.
+// Sets all options of these kinds in `config`, and returns the first error. A secret that cannot be
+// read keeps its file's name as its value, so its store refuses requests and no other store gets
+// them. A text whose value is unchanged keeps its address.
 rt_err broker_stores_apply_now(struct rt_machine *machine, const struct broker_config *files,
                                const json_t *values, unsigned kinds, struct broker_config *config,
                                struct rt_why *why);
 bool broker_store_secret_is_unread(const char *secret);
 // Sets `layer` to broker_config_offload() of the offload store, as a new reference. It is complete
-// also after an error, which is that of a secret.
+// even after an error, which can only concern a secret.
 rt_err broker_stores_layer_now(struct rt_machine *machine, const struct broker_config *files,
                                const json_t *values, json_t **layer, struct rt_why *why);
-// The same for each former store, in an array.
+// Like broker_stores_layer_now, for each former store. `layers` is an array.
 rt_err broker_stores_formers_now(struct rt_machine *machine, const struct broker_config *files,
                                  const json_t *values, json_t **layers, struct rt_why *why);
 

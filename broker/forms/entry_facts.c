@@ -66,7 +66,8 @@ rt_err broker_entry_facts(struct rt_bytes entry, struct broker_entry_facts *fact
         if (item.wire == PROTO_PB_LENGTH) bytes_take(&item, facts);
     }
     facts->needs_conversion = facts->is_batch && broker_form_needs_conversion(&facts->parts);
-    // Brokers of Apache before 3.0.6 also send the transaction's id in the source cluster.
+    // Ignores the transaction id of a replicated entry: Apache's brokers before 3.0.6 send the id
+    // from the source cluster.
     if (facts->is_replicated) facts->has_txn = false;
     if (facts->parts.broker_metadata.size)
         facts->publish_ms = broker_entry_time(&facts->parts, facts->publish_ms);

@@ -10,7 +10,7 @@ enum {
     BROKER_FORM_PLAIN_MAX = 64 << 20,   // bytes of the records of a batch, once they are expanded
     BROKER_FORM_RECORDS_MAX = 1 << 20,  // of a batch
     BROKER_FORM_HEADERS_MAX = 1 << 16,  // of a record
-    // Of an expanded payload of Pulsar. The same records take more room in that form.
+    // The limit for a decompressed Pulsar payload. The same records take more space in that form.
     BROKER_FORM_PULSAR_PLAIN_MAX = 4 * BROKER_FORM_PLAIN_MAX,
 };
 
@@ -18,14 +18,14 @@ enum {
 enum { BROKER_FORM_MARK_FIELD = 1001, BROKER_FORM_HEADERS_FIELD, BROKER_FORM_TIMESTAMP_FIELD };
 
 // Memory that the functions of this folder reuse. A zeroed struct is ready. Keep one for each loop
-// or for a series of calls: the state of a codec takes longer to make than a small batch to expand.
+// or for a series of calls: creating a codec's state takes longer than decompressing a small batch.
 struct broker_form_scratch {
     struct rt_buf plain, built, packed, metadata, text, headers;
     struct rt_expander *expander;
     // A payload of Pulsar that expands to more is unreadable. 0: BROKER_FORM_PULSAR_PLAIN_MAX.
     size_t pulsar_plain_max;
 };
-// Frees the buffers that a large entry has grown. For a scratch that is kept.
+// Frees the buffers that a large entry has grown. Call it on a long-lived scratch.
 void broker_form_scratch_trim(struct broker_form_scratch *scratch);
 void broker_form_scratch_fini(struct broker_form_scratch *scratch);
 

@@ -12,7 +12,7 @@ static bool batch_decode(struct rt_bytes bytes, const struct form_metadata *meta
     return (int64_t)batch->last_offset_delta + 1 == metadata->count;
 }
 
-// An application can set the property, too, so the rest of the entry has to agree.
+// Checks more than the form property, because an application can set that too.
 bool form_batch_of(const struct proto_pulsar_entry *entry, const struct form_metadata *metadata,
                    struct proto_kafka_batch *batch) {
     return metadata->has_form_property && metadata->is_batch && !metadata->compression &&

@@ -4,11 +4,11 @@
 
 #include "broker/forms/metadata.h"
 
-// Returns false if it is no Kafka entry. A batch of another cluster comes without its producer,
-// whose id means nothing here.
+// Finds the batch in a Kafka entry; returns false for any other entry. A batch from another cluster
+// is returned without its producer, whose id means nothing here.
 bool form_batch_of(const struct proto_pulsar_entry *entry, const struct form_metadata *metadata,
                    struct proto_kafka_batch *batch);
-// The same for the head of the batch from which entryFormat=pulsar has made the entry.
+// Like form_batch_of, for the head of the batch from which entryFormat=pulsar has made the entry.
 bool form_mark_of(const struct form_metadata *metadata, struct proto_kafka_batch *head);
 void form_write_mark(struct rt_writer *w, const struct proto_kafka_batch *batch);
 
@@ -20,8 +20,8 @@ rt_err form_batch_expand(struct broker_form_scratch *scratch, const struct proto
 void form_batch_pack(struct broker_form_scratch *scratch, struct proto_kafka_batch *batch,
                      struct rt_bytes plain);
 
-// Append the bytes of a Kafka entry in front of its records. The caller appends the metadata
-// between the two calls, and the first returns `start`.
+// These two append the bytes of a Kafka entry that precede its records. The caller appends the
+// metadata between the two calls, and the first returns `start`.
 size_t form_kafka_head_begin(struct rt_buf *out);
 void form_kafka_head_end(struct rt_buf *out, size_t start, const struct proto_kafka_batch *batch);
 

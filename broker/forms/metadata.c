@@ -146,7 +146,7 @@ void form_write_bytes(struct rt_writer *w, uint32_t field, struct rt_bytes value
     rt_write_bytes(w, value);
 }
 
-// With its tag and its length.
+// Returns the encoded size of a text field, with its tag and its length.
 static size_t pair_field_size(struct rt_bytes text) {
     size_t size = 2 + text.size;
     for (size_t rest = text.size >> 7; rest; rest >>= 7) size++;

@@ -28,7 +28,8 @@ struct form_metadata {
 };
 
 struct form_metadata form_metadata_read(const struct proto_pulsar_entry *entry);
-// Expands a compressed payload of Pulsar into `plain`. False: it is damaged, or beyond a limit.
+// Decompresses a Pulsar payload into scratch->plain. Returns false if it is damaged or exceeds a
+// limit.
 bool form_payload_expand(const struct form_metadata *metadata, struct broker_form_scratch *scratch,
                          struct rt_bytes *payload);
 // Reads the next message of a batch. Returns false if it is malformed.
@@ -45,7 +46,8 @@ void form_write_property(struct rt_writer *w, uint32_t field,
                          struct proto_pulsar_property property);
 // Writes the entry's broker entry metadata as they are stored, if it has any.
 void form_write_prefix(struct rt_writer *w, const struct proto_pulsar_entry *entry);
-// A size of 4 bytes in front of what is appended between the two calls. The first returns `start`.
+// These two put a 4-byte size in front of what is appended between the calls. The first returns
+// `start`.
 size_t form_sized_begin(struct rt_buf *out);
 void form_sized_end(struct rt_buf *out, size_t start);
 

@@ -65,7 +65,8 @@ static struct broker_batch_verdict record_check(const struct proto_kafka_record 
     return VALID;
 }
 
-// As in Kafka, a bad timestamp decides the error of the batch.
+// Adds a bad record to the verdict. As in Kafka, a bad timestamp takes precedence as the error of
+// the batch.
 static void bad_record_add(struct broker_batch_verdict *all, struct broker_batch_verdict one,
                            int32_t index, struct rt_buf *list) {
     const struct broker_bad_record bad = {index, one.message};
@@ -75,7 +76,7 @@ static void bad_record_add(struct broker_batch_verdict *all, struct broker_batch
     all->record_count = list->size / sizeof(bad);
 }
 
-// Also corrects the largest timestamp, which some clients leave out.
+// Checks the records, and corrects the batch's largest timestamp, which some clients leave out.
 static struct broker_batch_verdict records_check(struct broker_form_scratch *scratch,
                                                  const struct broker_batch_rules *rules,
                                                  struct proto_kafka_batch *batch) {
@@ -116,7 +117,7 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
     if (err == RT_EUNSUPPORTED) return invalid("Only record batches with magic 2 are supported");
     if (err || sent.size) return invalid("A partition takes exactly one whole batch in a request");
     struct broker_batch_verdict result = head_check(batch, rules);
-    // The other attributes are the broker's to set.
+    // Clears the attributes that only the broker may set.
     batch->attributes &= PROTO_KAFKA_BATCH_COMPRESSION | PROTO_KAFKA_BATCH_TRANSACTIONAL;
     if (!result.error) result = records_check(scratch, rules, batch);
     if (result.error) return result;
@@ -129,7 +130,8 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
     return VALID;
 }
 
-// Apache's brokers with KoP replicate Kafka entries as they are, those with control batches too.
+// Returns why a replicated Kafka batch is refused, or NULL. Apache's brokers with KoP replicate
+// Kafka entries unchanged, including control batches.
 static const char *replica_refusal(struct proto_kafka_batch *batch) {
     struct broker_form_scratch scratch = {0};
     const struct broker_batch_rules rules = {0};

@@ -49,8 +49,8 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
                                                const struct broker_batch_rules *rules,
                                                struct proto_kafka_batch *batch);
 
-// Gives a batch that has passed the check another codec. Its new records are in the scratch.
-// Returns false, and leaves the batch as it is, if they have more than `size_max` bytes.
+// Recompresses a checked batch with another codec, into the scratch. Returns false, and leaves the
+// batch as it is, if the new records have more than `size_max` bytes.
 bool broker_batch_recompress(struct broker_form_scratch *scratch, struct proto_kafka_batch *batch,
                              enum proto_kafka_compression codec, size_t size_max);
 

@@ -9,7 +9,8 @@
 
 enum {
     FEW_HEADERS = 8,  // these are compared in pairs; more are sorted
-    // The broker cannot name the messages of a larger batch to a consumer, so it lists none.
+    // The broker cannot name the messages of a batch with more than this many to a consumer, so it
+    // lists none.
     LISTED_COUNT_MAX = 1 << 16,
 };
 
@@ -46,7 +47,8 @@ static void headers_mark_replaced(struct header *headers, size_t count) {
     if (sorts) qsort(headers, count, sizeof(*headers), compare_places);
 }
 
-// Returns whether the header can be made again from what was written.
+// Writes a header as a property. Returns whether the header can be reconstructed from what was
+// written.
 static bool property_write(struct broker_form_scratch *scratch, const struct header *header,
                            struct rt_writer *w) {
     struct proto_pulsar_property property = {header->pair.name, header->pair.value};
@@ -66,7 +68,7 @@ static bool property_write(struct broker_form_scratch *scratch, const struct hea
     return !is_binary && header->pair.value.data;
 }
 
-// Returns the same for all headers of the record.
+// Writes the record's headers as properties. Returns whether all of them can be reconstructed.
 static bool properties_write(struct broker_form_scratch *scratch,
                              const struct proto_kafka_record *record, struct rt_writer *w) {
     struct rt_reader r = rt_reader_over(record->headers);
@@ -118,7 +120,8 @@ static void placeholders_write(int32_t count, struct rt_buf *out) {
     for (int32_t i = 0; i < count; i++) rt_buf_append(out, RT_BYTES(removed, sizeof(removed)));
 }
 
-// Returns the number of messages that are no placeholders. A bad record fails the reader.
+// Writes the records as messages, and returns how many are not placeholders. A bad record fails the
+// reader.
 static int32_t messages_write(struct broker_form_scratch *scratch,
                               const struct proto_kafka_batch *batch,
                               const struct broker_pulsar_options *options,
@@ -152,7 +155,7 @@ static void remaining_list(struct rt_bytes plain, struct rt_writer *fields) {
     }
 }
 
-// All of Pulsar's clients have LZ4 and zstd.
+// Chooses the payload's codec. It uses only LZ4 and zstd, which all of Pulsar's clients have.
 static enum rt_codec codec_choose(const struct proto_kafka_batch *batch,
                                   const struct broker_pulsar_options *options, size_t size) {
     unsigned sent = batch->attributes & PROTO_KAFKA_BATCH_COMPRESSION;
@@ -162,7 +165,7 @@ static enum rt_codec codec_choose(const struct proto_kafka_batch *batch,
     return sent == PROTO_KAFKA_GZIP || sent == PROTO_KAFKA_ZSTD ? RT_CODEC_ZSTD : RT_CODEC_LZ4;
 }
 
-// Returns false if that does not make the payload smaller.
+// Compresses the payload. Returns false if that does not make it smaller.
 static bool payload_compress(enum rt_codec codec, struct rt_bytes plain, struct rt_buf *packed) {
     rt_buf_clear(packed);
     rt_buf_reserve(packed, plain.size);

@@ -4,8 +4,8 @@
 
 #include "broker/forms/to_pulsar.h"
 
-// Makes the payload within the scratch, and appends the fields that describe it to
-// scratch->metadata. RT_ECORRUPT: the records cannot be read.
+// Builds the payload in the scratch, and appends the fields that describe it to scratch->metadata.
+// Fails with RT_ECORRUPT if the records cannot be read.
 rt_err form_pulsar_batch_make(struct broker_form_scratch *scratch,
                               const struct proto_kafka_batch *batch,
                               const struct broker_pulsar_options *options,

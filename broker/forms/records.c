@@ -28,8 +28,8 @@ rt_err broker_records_open(struct broker_records *records, struct broker_form_sc
 
 // TIMESTAMPS
 
-// This runs for each batch that a Pulsar producer sends to a topic with offsets, so it makes no
-// records. Returns false if the messages cannot be read.
+// Finds the largest timestamp without building records, because it runs for each batch that a
+// Pulsar producer sends to a topic with offsets. Returns false if the messages cannot be read.
 static bool messages_max_timestamp(struct broker_form_scratch *scratch,
                                    const struct proto_pulsar_entry *entry, int64_t *largest) {
     const struct form_metadata metadata = form_metadata_read(entry);

@@ -15,18 +15,19 @@ struct broker_records {
     struct proto_kafka_batch batch;  // for proto_kafka_batch_timestamp()
     struct rt_reader reader;         // for proto_kafka_record_next()
 };
-// RT_ECORRUPT: the records of a Kafka entry cannot be expanded.
+// Fails with RT_ECORRUPT if the records of a Kafka entry cannot be decompressed.
 rt_err broker_records_open(struct broker_records *records, struct broker_form_scratch *scratch,
                            const struct proto_pulsar_entry *entry);
 
-// Returns PROTO_KAFKA_ABSENT if the entry has no records. It reads the messages only if
-// broker_form_summarize() does not know the answer.
+// Returns the entry's largest timestamp, or PROTO_KAFKA_ABSENT if it has no records. Reads the
+// messages only if broker_form_summarize() does not know it.
 int64_t broker_form_max_timestamp(struct broker_form_scratch *scratch,
                                   const struct proto_pulsar_entry *entry);
 
 // Appends a copy of a Kafka entry with only the records for which `keeps[offset delta]` is set. It
 // has the same offsets, codec and broker entry metadata. `keeps` has broker_form_summary.count
-// items. RT_ENOTFOUND: no record is left. RT_ECORRUPT: as above. Both append nothing.
+// items. Appends nothing and fails with RT_ENOTFOUND if no record is left, or with RT_ECORRUPT as
+// above.
 rt_err broker_form_keep_records(struct broker_form_scratch *scratch,
                                 const struct proto_pulsar_entry *entry, const bool *keeps,
                                 struct rt_buf *out);

@@ -7,7 +7,7 @@
 // Clients limit the size of a response, so a batch that has expanded to more is compressed again.
 enum { UNCOMPRESSED_MAX = 16 << 20 };
 
-// A replicator adds this property to the entry. It is none of the application's.
+// A replicator adds this property to the entry. It does not belong to the application.
 #define SOURCE_PROPERTY RT_BYTES_LITERAL("__MSG_PROP_REPL_SOURCE_POSITION")
 
 struct conversion {
@@ -26,7 +26,8 @@ static struct rt_bytes key_of(const struct form_message *message, struct rt_buf 
     return decoded->size ? rt_buf_bytes(decoded) : RT_BYTES_LITERAL("");
 }
 
-// Any client can send the field, so its bytes are checked.
+// Takes the record's headers from BROKER_FORM_HEADERS_FIELD. Validates them, because any client can
+// send that field.
 static bool exact_headers_take(struct rt_bytes headers, struct proto_kafka_record *record) {
     struct rt_reader r = rt_reader_over(headers);
     struct proto_kafka_record_header header;
@@ -106,7 +107,7 @@ static void opaque_put(struct conversion *self, struct rt_bytes payload, const c
     rt_buf_clear(&scratch->headers);
     proto_kafka_record_header_encode(header, &scratch->headers);
     message.exact_headers = rt_buf_bytes(&scratch->headers);
-    // The key of a batch is that of one message at best.
+    // Drops the key of a batch, which is at best the key of one of its messages.
     if (self->metadata.is_batch) message.key = message.ordering_key = RT_BYTES(NULL, 0);
     message_add(self, &message, self->metadata.count - 1);
 }

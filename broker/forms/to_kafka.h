@@ -1,5 +1,5 @@
-// A stored entry of either form as the batch that a Fetch returns. records.h says which records an
-// entry has. Pure.
+// Converts a stored entry of either form to the batch that a Fetch returns. records.h says which
+// records an entry has. Pure.
 #ifndef GEMINGA_BROKER_FORMS_TO_KAFKA_H
 #define GEMINGA_BROKER_FORMS_TO_KAFKA_H
 

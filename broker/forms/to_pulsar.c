@@ -3,7 +3,8 @@
 #include "broker/forms/kafka_entry.h"
 #include "broker/forms/pulsar_batch.h"
 
-// Keeps what features and replicators have added, and fields that this broker does not know.
+// Copies the metadata without the form property. Keeps what features and replicators have added,
+// and fields that this broker does not know.
 static void metadata_copy_without_form(struct rt_bytes metadata, struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
@@ -22,7 +23,7 @@ rt_err broker_form_to_pulsar(struct broker_form_scratch *scratch,
     struct proto_kafka_batch batch;
     struct rt_bytes payload;
     if (options->adds_mark) metadata.is_replicated = false;  // the mark keeps the producer
-    // The new checksum must not vouch for damaged records.
+    // Verifies the batch first, so that the new checksum does not vouch for damaged records.
     if (!form_batch_of(entry, &metadata, &batch) || !proto_kafka_batch_is_intact(&batch))
         return RT_ECORRUPT;
     metadata_copy_without_form(entry->metadata, &scratch->metadata);

@@ -1,4 +1,4 @@
-// A Kafka entry as the batch that Pulsar's clients and brokers can read. Pure.
+// Converts a Kafka entry to a batch that Pulsar's clients and brokers can read. Pure.
 #ifndef GEMINGA_BROKER_FORMS_TO_PULSAR_H
 #define GEMINGA_BROKER_FORMS_TO_PULSAR_H
 
@@ -20,7 +20,8 @@ struct broker_pulsar_options {
 };
 
 // Appends the converted entry, with the same broker entry metadata. The record with offset delta i
-// is message i of the batch. RT_ECORRUPT: the records cannot be read, and nothing is appended.
+// is message i of the batch. Fails with RT_ECORRUPT, and appends nothing, if the records cannot be
+// read.
 rt_err broker_form_to_pulsar(struct broker_form_scratch *scratch,
                              const struct proto_pulsar_entry *entry,
                              const struct broker_pulsar_options *options, struct rt_buf *out);

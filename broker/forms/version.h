@@ -28,7 +28,7 @@ struct broker_version {
 struct broker_version broker_version_of(const struct proto_pulsar_entry *entry,
                                         struct rt_bytes local);
 
-// Whether the order of the log does not decide between the two.
+// Returns whether the two versions are ordered by their times, and not by the order of the log.
 static inline bool broker_versions_compete(struct broker_version a, struct broker_version b) {
     return a.time_us && b.time_us && a.origin != b.origin;
 }
@@ -41,7 +41,8 @@ static inline bool broker_version_replaces(struct broker_version later,
                                          : later.origin > held.origin;
 }
 
-// Leaves room for all that is added later. As a time it is the year 3111.
+// The largest accepted number, low enough for later additions not to overflow. As a time it is the
+// year 3111.
 #define BROKER_ORIGINAL_NUMBER_MAX (UINT64_C(1) << 55)
 
 // What a replicator has added to a copy. Numbers that are out of range count as absent.

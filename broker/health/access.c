@@ -1,5 +1,5 @@
-// Ports that need no login and certificates that end, as each server names them, and brokers that
-// refuse each other.
+// Findings about ports that need no login and certificates that expire, as each server reports
+// them, and about brokers that refuse each other.
 #include <string.h>
 
 #include "broker/health/findings.h"
@@ -15,7 +15,8 @@ static bool is_all_loopback(const char *ports) {
     return true;
 }
 
-// A server for one developer, without authentication and on loopback, gets no note.
+// Adds a note about ports that need no login, except for a developer's server: one without
+// authentication, on loopback.
 static void ports_check(const struct health_facts *facts, const char *kind, const char *name,
                         const json_t *server, json_t *notes) {
     const char *ports = json_string_value(json_object_get(server, "openPorts"));
@@ -26,7 +27,8 @@ static void ports_check(const struct health_facts *facts, const char *kind, cons
                            name, ports);
 }
 
-// Servers that name the same file and end, such as the parts of a standalone, share a finding.
+// Reports a certificate that expires. Servers that name the same file and expiry, such as the
+// components of a standalone, share a finding.
 static void certificate_check(const struct health_facts *facts, const char *kind, const char *name,
                               const json_t *server, json_t *told,
                               struct health_findings *findings) {

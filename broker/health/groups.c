@@ -6,20 +6,22 @@
 #include "broker/names/kafka.h"
 #include "runtime/mem.h"
 
-// A consumer may work on one message, or commit, for minutes. So it is first named in a note.
+// A stalled consumer gets a note after NOTE_S, and is a problem only after PROBLEM_S, because it
+// may take minutes to process one message or to commit.
 static const double NOTE_S = 30, PROBLEM_S = 300;
 
 static bool has_text(const json_t *object, const char *key, const char *text) {
     return strcmp(health_text_of(object, key), text) == 0;
 }
 
-// The answer of why-blocked is exact where a broker's list cannot tell.
+// Returns whether the group has no consumers. Also uses the reply of why-blocked, which is exact
+// where a broker's list cannot tell.
 static bool lacks_consumers(const json_t *group) {
     const json_t *why = json_array_get(json_object_get(group, "why"), 0);
     return has_text(group, "reason", "noConsumers") || has_text(why, "reason", "noConsumers");
 }
 
-// 0 for one that merely lags.
+// Returns the severity of a group's state, which is 0 for one that merely lags.
 static int gravity_of(const json_t *group) {
     if (json_object_get(group, "reason")) return lacks_consumers(group) ? 1 : 3;
     return health_number_of(group, "stalledSeconds") >= NOTE_S ? 2 : 0;
@@ -132,7 +134,7 @@ void health_group_print(const json_t *group, struct rt_buf *out) {
 
 // FINDINGS
 
-// Takes the text, and releases it.
+// Appends a finding with `text`, and frees that buffer.
 static json_t *finding_add(json_t *list, const char *kind, struct rt_buf *text) {
     json_t *finding =
         json_pack("{s:s, s:o}", "kind", kind, "text", rt_json_text(rt_buf_bytes(text)));

@@ -9,7 +9,7 @@
 #define HEALTH_LOOPBACK_MARK " (loopback)"       // follows a port in a server's "openPorts"
 enum { HEALTH_TOPICS = 5, HEALTH_GROUPS = 10 };  // in each list
 
-// Answers of the admin API; NULL: there was none.
+// The responses of the admin API; NULL where there was none.
 struct health_facts {
     json_t *config;   // a few keys of brokers/configuration/runtime, and the judge's `brokerId`
     json_t *leader;   // brokers/leaderBroker
@@ -39,13 +39,13 @@ bool health_server_serves(const json_t *server);
 // Whether the metadata servers are known and none of them serves. A leader keeps its role for some
 // seconds without a majority, so a minority also counts if the broker could not list the bookies.
 bool health_is_metadata_lost(const struct health_facts *facts);
-// Ranks the view of a broker: the more of the cluster it reaches, the lower.
+// Scores a broker's view: the more of the cluster the broker reaches, the lower the result.
 size_t health_view_faults(const json_t *view);
 // The share of a resource of a load report, such as "cpu", that is used.
 double health_percent_used(const json_t *report, const char *resource);
 
 // Takes the `groups` of all brokers' topic-summaries, and returns one row for each group and topic.
-// It has the sum of the lags, and the state of the worst partition. The gravest comes first.
+// It has the sum of the lags, and the state of the worst partition. The most severe comes first.
 json_t *health_groups_merge(json_t *partitions);
 bool health_group_has_finding(const json_t *group);
 void health_group_print(const json_t *group, struct rt_buf *out);  // its name and its lag
@@ -58,12 +58,12 @@ struct health_findings {
 };
 void health_findings_make(const struct health_facts *facts, struct health_findings *findings);
 void health_findings_fini(struct health_findings *findings);
-// "healthy", "problems", or "unknown" if all problems are questions without an answer.
+// Returns "healthy", "problems", or "unknown" if all problems are requests that got no response.
 const char *health_state_of(const struct health_findings *findings);
 
 // A REPORT is the answer at HEALTH_PATH: `state`, `problems`, `notes` and `facts`.
 json_t *health_report_make(const struct health_facts *facts);
-// Returns false if it is no report. Both results have to be released in any case.
+// Returns false if `report` is not a valid report. Both results have to be released in any case.
 bool health_report_read(const json_t *report, struct health_facts *facts,
                         struct health_findings *findings);
 // Prints geminga_health_findings in the format of Prometheus. A report that is NULL counts as one

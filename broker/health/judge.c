@@ -76,8 +76,8 @@ static void metadata_loss_report(struct health_findings *findings, const json_t 
     rt_buf_fini(&down);
 }
 
-// The broker still reads metadata. Either a leader has not yet noticed that it is alone, or the
-// broker's metadataStoreUrl names only some of the members.
+// Reports a lost majority while the broker can still read metadata. Either a leader has not yet
+// noticed that it is alone, or the broker's metadataStoreUrl names only some of the members.
 static void majority_check(struct health_findings *findings, const json_t *servers) {
     size_t count = json_array_size(servers), serving = serving_count(servers);
     if (count && serving <= count / 2)
@@ -88,7 +88,8 @@ static void majority_check(struct health_findings *findings, const json_t *serve
             serving, count);
 }
 
-// A stopped server is unreachable for all, and has its own finding.
+// Checks one metadata server. Unreachable peers count only if all servers run: a stopped one is
+// unreachable for all, and has its own finding.
 static void server_health_check(json_t *problems, const json_t *server, bool do_all_run) {
     const char *name = health_text_of(server, "server");
     double total = health_number_of(server, "totalBytes"),
@@ -297,7 +298,8 @@ static void command_add(json_t *finding, const json_t *topic) {
                            health_text_of(json_object_get(topic, "blocked"), "subscription"));
 }
 
-// Counts the blocked topics of one sort, and returns the one with the largest backlog, or NULL.
+// Counts the blocked topics that lack consumers, or those that do not, and returns the one with the
+// largest backlog, or NULL.
 static const json_t *blocked_count(const json_t *topics, bool lack_consumers, size_t *count) {
     const json_t *topic, *worst = NULL;
     size_t i = 0;
@@ -312,7 +314,8 @@ static const json_t *blocked_count(const json_t *topics, bool lack_consumers, si
     return worst;
 }
 
-// Keeping messages while no consumer is connected is what a subscription is for.
+// Reports blocked subscriptions. One that only lacks consumers is not a problem: keeping messages
+// meanwhile is its purpose.
 static void topics_check(struct health_findings *findings, const struct health_facts *facts) {
     size_t count = 0;
     const json_t *topic = blocked_count(facts->blocked, false, &count);
@@ -335,8 +338,9 @@ static void topics_check(struct health_findings *findings, const struct health_f
 
 // MQTT
 
-// Shards serve all tenants. A tenant can cause the findings about its data topics by itself,
-// and a device may stay away for long.
+// Sorts MQTT's findings. Those about shards, which serve all tenants, are problems. Those about
+// data topics or a full offline session are notes: a tenant can cause the former by itself, and a
+// device may stay away for long.
 static void mqtt_check(struct health_findings *findings, const json_t *list) {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *finding = json_array_get(list, i);

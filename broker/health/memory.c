@@ -1,7 +1,8 @@
 // Findings about tenants that lack memory.
 #include "broker/health/findings.h"
 
-// A tenant that waits or is refused is what the shares are for, so these are notes.
+// Reports tenants that wait for memory or are refused it. These are only notes, because that is
+// what memory shares are for.
 void health_memory_check(const struct health_facts *facts, json_t *notes) {
     const char *id;
     json_t *view, *row;

@@ -4,7 +4,8 @@
 
 #include "broker/health/findings.h"
 
-// The restart of a server, here or in another region, must cause no finding.
+// These thresholds are high enough that the restart of a server, here or in another region, causes
+// no finding.
 static const double BACKUP_FAILURES = 3, HELD_UP_S = 20, BEHIND_S = 300;
 static const double BACKUP_SLACK_S = 120;  // for the backup itself, and the first after a start
 
@@ -103,7 +104,7 @@ static void backups_check(const struct health_facts *facts, json_t *problems) {
     if (finding) json_object_set_new(finding, "command", json_string("geminga backup"));
 }
 
-// SETTINGS. A broker of an older release tells of none.
+// SETTINGS. A broker of an older release reports none.
 
 static void setting_check(json_t *views, const char *key, const char *first_id, json_t *problems) {
     const json_t *first = json_object_get(json_object_get(views, first_id), "settings");

@@ -1,10 +1,11 @@
-// A judgement as the admin API gives it.
+// The health report, as the admin API returns it.
 #include <stddef.h>
 
 #include "broker/health/findings.h"
 
 #define MEMBER(name) {#name, offsetof(struct health_facts, name)}
-// `blocked`, `workers` and `unasked` matter only for findings, and the first may be large.
+// The facts that a report includes. `blocked`, `workers` and `unasked` are left out: they matter
+// only for findings, and the first may be large.
 static const struct member {
     const char *name;
     size_t offset;

@@ -12,7 +12,8 @@ enum {
     RECENT_S = 600   // as long as the alerts about events fire
 };
 
-// What one client can cause on purpose, as with a queue's length limit, is a note.
+// A condition that one client can cause on purpose, such as reaching a queue's length limit, is
+// only a note.
 static const struct strain {
     const char *member, *kind;
     bool is_problem;

@@ -29,7 +29,8 @@ static json_t **fact_of(struct health_survey *self, const struct health_question
     return (json_t **)(void *)((char *)&self->facts + question->subject->fact);
 }
 
-// 404 and 405 say that the broker is older, or that the listener is off.
+// Returns whether the request has failed. 404 and 405 do not count: they mean that the broker is
+// older, or that the listener is off.
 static bool has_failed(const struct health_question *question) {
     return !question->answer && question->status != 404 && question->status != 405;
 }
@@ -54,7 +55,8 @@ static void damage_take(struct health_survey *self, const struct health_question
     self->facts.is_damage_unknown = has_failed(question);
 }
 
-// A role that may read the report may not read the whole configuration.
+// Keeps only a few keys, because a role that may read the report is not always allowed to read the
+// whole configuration.
 static void config_take(struct health_survey *self, const struct health_question *question) {
     static const char *const keys[] = {"clusterName",
                                        "authenticationEnabled",
@@ -69,7 +71,8 @@ static void config_take(struct health_survey *self, const struct health_question
     }
 }
 
-// A view is null if the broker has not answered, and {} if it has none or refuses the question.
+// Stores a broker's view. It is null if the broker has not answered, and {} if it has none or
+// refuses the request.
 static void view_take(struct health_survey *self, const struct health_question *question) {
     const char *told = json_string_value(json_object_get(question->answer, "brokerId"));
     const char *id = question->broker ? question->broker : told ? told : self->own_id;
@@ -162,8 +165,8 @@ static struct health_question *question_add(struct health_survey *self,
     return question;
 }
 
-// A server that starts or stops fails at once, and a moment later it serves or is gone. So such
-// questions stay for the next round, if `retries`.
+// Processes the responses of a round. With `retries`, a request that failed at once is retried in
+// the next round: a server that is starting or stopping soon serves or is gone.
 static void answers_take(struct health_survey *self, bool retries) {
     const size_t count = self->count;
     self->count = 0;
@@ -205,7 +208,7 @@ static void all_ask(struct health_survey *self) {
     }
 }
 
-// Returns the other brokers as the judge's view lists them.
+// Returns the other brokers, as listed in the view of the broker that makes the report.
 static json_t *peers_of(const struct health_survey *self) {
     const char *id = health_text_of(self->facts.config, "brokerId");
     return json_object_get(json_object_get(self->facts.views, id), "brokers");
@@ -230,8 +233,8 @@ static void retry_ask(struct health_survey *self) {
     }
 }
 
-// Asks about its worst partition. The name of a subscription is encoded twice, as by Pulsar's
-// tools.
+// Asks why the group's worst partition is blocked. The name of a subscription is encoded twice, as
+// by Pulsar's tools.
 static void reason_ask(struct health_survey *self, size_t index) {
     const json_t *group = json_array_get(self->facts.groups, index);
     const char *topic = json_string_value(json_object_get(group, "partition"));
@@ -261,7 +264,8 @@ static void reasons_ask(struct health_survey *self) {
     }
 }
 
-// Just after a start or a failover, the broker may not know the others or their leader yet.
+// Returns whether to wait and ask again, because just after a start or a failover the broker may
+// not know the others or their leader yet.
 static bool awaits_election(struct health_survey *self) {
     if ((json_object_size(registered(self)) && self->facts.leader) ||
         self->waited_ms >= ELECTION_MS)
@@ -330,7 +334,8 @@ static json_t *top_of(json_t *all, const char *member) {
     return top;
 }
 
-// A broker that has left during the survey is not silent, and one that is silent has its finding.
+// Resolves the failed requests. A broker that has left during the query does not count as
+// unresponsive, and an unresponsive one already has its finding.
 static void failures_settle(struct health_survey *self) {
     const char *id;
     json_t *failure;

@@ -12,7 +12,7 @@
 #include "broker/health/health.h"
 #include "runtime/arena.h"
 
-// For one round. Brokers wait up to 4 s for other servers.
+// The timeout of one round. Brokers wait up to 4 s for other servers.
 enum { HEALTH_TIMEOUT_MS = 5000 };
 
 struct health_subject;
@@ -45,9 +45,10 @@ struct health_survey {
     unsigned phase, waited_ms;
 };
 
-// `own_id` is that of the broker that judges, and is borrowed. NULL: it is not known.
+// `own_id` is the id of the broker that makes the report, or NULL if it is not known. It is
+// borrowed.
 void health_survey_init(struct health_survey *self, const char *own_id);
-// Takes the answers of the last round. Returns false if there is no further one.
+// Processes the responses of the last round. Returns false if there is no further round.
 bool health_survey_next(struct health_survey *self);
 // Returns the report, and releases the survey. May be called after any round.
 json_t *health_survey_end(struct health_survey *self, uint64_t now_ms);

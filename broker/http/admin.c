@@ -25,7 +25,7 @@
 #include "runtime/machine.h"
 
 enum { BODY_SIZE_MAX = 4 << 20 };
-// For so long after the port has opened, requests wait for the broker instead of getting 503.
+// For this long after the port has opened, requests wait for the broker instead of getting 503.
 #define START_TIMEOUT_NS (10 * RT_NS_PER_S)
 
 static const struct admin_table *const tables[] = {&admin_custody,
@@ -311,7 +311,7 @@ static rt_err ports_open(struct broker_admin *admin, const struct broker_admin_o
     admin->url_tls =
         options->listen_tls && !err ? port_url(admin, "https", options->listen ? 1 : 0) : "";
     if (!admin_any_web_url(admin)[0]) return err;
-    // As in Pulsar, the id has the port for HTTPS only if there is no other.
+    // As in Pulsar, the broker's id uses the HTTPS port only if there is no HTTP port.
     const struct rt_bytes host =
         rt_host_of_id(rt_bytes_of(strstr(admin_any_web_url(admin), "://") + 3));
     admin->id = rt_arena_print(&admin->arena, "%.*s:%u", (int)host.size, (const char *)host.data,

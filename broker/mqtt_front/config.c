@@ -74,7 +74,7 @@ static rt_err ports_settle(struct mqtt_host_config *config, struct rt_why *why) 
     return err;
 }
 
-// The front reaches the brokers as they reach each other.
+// The gateway reaches the brokers as they reach each other.
 static rt_err access_derive(struct mqtt_host_config *config, struct rt_why *why) {
     const char *key = config->shared.client_tls ? "brokerServiceUrlTls" : "brokerServiceUrl";
     const char *record =

@@ -1,5 +1,5 @@
-// The configuration of a front that runs alone: a broker.conf with one more key. So the front can
-// read the brokers' own file, and lets in the same devices.
+// The configuration of a gateway that runs alone: a broker.conf with one more key. So the gateway
+// can read the brokers' own file, and lets in the same devices.
 #ifndef GEMINGA_BROKER_MQTT_FRONT_CONFIG_H
 #define GEMINGA_BROKER_MQTT_FRONT_CONFIG_H
 
@@ -18,7 +18,7 @@ struct mqtt_host_config {
     struct rt_tls tls;                       // for devices
 };
 
-// The front's own rows. mqtt_host_keys_open() adds those of the broker, and its result is closed
+// The gateway's own keys. mqtt_host_keys_open() adds those of the broker, and its result is closed
 // with broker_node_keys_close().
 extern const struct rt_option_table mqtt_host_options;
 void mqtt_host_keys_open(struct rt_option_table *keys);

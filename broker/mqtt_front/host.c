@@ -61,7 +61,7 @@ static void users_cancel(struct broker_user_mirror *users) {
     broker_user_mirror_answer(users, RT_ECANCELED, "", RT_BYTES(NULL, 0));
 }
 
-// CLOSING. The steps stand in the opposite order.
+// CLOSING. The steps appear in reverse order.
 
 static struct rt_task *next_step(struct rt_task *task, void (*run)(struct rt_task *)) {
     rt_task_init(task, run, "mqtt.host_close");
@@ -170,7 +170,8 @@ static void loops_start(struct mqtt_host *host) {
         broker_user_mirror_start(&host->users, broker_auth_tables(host->auth));
 }
 
-// A later outage of the brokers does not count, or load balancers would cut all devices off.
+// Returns why the gateway is not ready, or NULL. A later outage of the brokers does not count, or
+// load balancers would cut all devices off.
 static const char *unreadiness(struct mqtt_host_web *web) {
     const struct mqtt_host *host = rt_container_of(web, struct mqtt_host, web);
     if (host->closed) return "The front is stopping";

@@ -1,5 +1,5 @@
-// Asks the brokers every second for the rules of a namespace, and gives each new value to the front
-// of one loop. While the brokers cannot be reached, the last value stays.
+// Asks the brokers every second for the rules of a namespace, and gives each new value to the
+// gateway of one loop. While the brokers cannot be reached, the last value stays.
 #ifndef GEMINGA_BROKER_MQTT_FRONT_RULES_MIRROR_H
 #define GEMINGA_BROKER_MQTT_FRONT_RULES_MIRROR_H
 

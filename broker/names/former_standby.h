@@ -3,9 +3,10 @@
 #define GEMINGA_BROKER_NAMES_FORMER_STANDBY_H
 
 #define BROKER_STANDBY_PATH "/admin/standby"  // followed by /TENANT/NAMESPACE
-// Ends the name of the topic that has the messages which a former active cluster had not sent.
+// The suffix of the topic that has the messages which a former active cluster had not sent.
 #define BROKER_UNSENT_SUFFIX "-unsent"
-// Keeps such messages in their own topic if that topic lacks them. Neither it nor they expire.
+// The subscription that keeps such messages in their own topic if the -unsent topic lacks them.
+// Neither the subscription nor the messages expire.
 #define BROKER_UNSENT_SUBSCRIPTION "standby-unsent"
 
 #endif

@@ -12,9 +12,9 @@
 
 // The rules above do not apply to the next four.
 #define BROKER_COMPACTION_CURSOR "__compaction"
-// Begins the subscription of a Kafka share group, which lasts as long as the group.
+// The prefix of a Kafka share group's subscription, which lasts as long as the group.
 #define BROKER_SHARE_GROUP_PREFIX "kafka-share."
-// Begins the local name of an AMQP queue's topic, and the name of its subscription of another
+// The prefix of the local name of an AMQP queue's topic, and of the queue's subscription on another
 // topic.
 #define BROKER_QUEUE_NAME_PREFIX "amqp."
 #define BROKER_QUEUE_SUBSCRIPTION "amqp"  // of a queue on its own topic
@@ -25,7 +25,7 @@
 // A system topic that release 0.4 may have left, with copies of MQTT sessions.
 #define BROKER_SESSIONS_TOPIC "__mqtt_standby"
 
-// How operators are told of a queue's topic, and of the group that a mirror shows.
+// The texts in which operators are told of a queue's topic, and of the group that a mirror shows.
 #define BROKER_QUEUE_REFUSAL "It has the messages of an AMQP queue. Delete the queue instead"
 #define BROKER_MIRROR_GROUP_TEXT "Kafka group"
 #define BROKER_MIRROR_GROUP_JSON "kafkaGroup"

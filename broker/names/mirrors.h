@@ -11,7 +11,7 @@ enum broker_mirror_family {
     BROKER_MIRROR_FAMILIES
 };
 
-// For the reasons of broker/topic, which names no protocol.
+// Neutral names for the refusal reasons of broker/topic, which names no protocol.
 #define BROKER_OTHER_MIRRORS BROKER_MIRRORS_OF_ROCKETMQ
 #define BROKER_OTHER_MIRROR_JSON "rocketmqGroup"
 #define BROKER_OTHER_MIRROR_TEXT "RocketMQ group"
@@ -34,7 +34,7 @@ static inline const struct broker_mirror_traits *broker_mirror_traits(
     return &traits[family];
 }
 
-// NULL: no group's mirror can have this name. An ordinary subscription may have any name.
+// Returns NULL if no group's mirror can have this name. An ordinary subscription may have any name.
 static inline const struct broker_mirror_traits *broker_mirror_traits_of(struct rt_bytes name) {
     for (enum broker_mirror_family family = 0; family < BROKER_MIRROR_FAMILIES; family++) {
         const struct broker_mirror_traits *traits = broker_mirror_traits(family);

@@ -1,5 +1,6 @@
-// The subscriptions whose messages are lent to the members of a group (broker/service/leases). Each
-// lasts as long as its group, needs the right on it, and travels to other clusters. Pure.
+// The subscriptions whose messages are leased to the members of a group (broker/service/leases).
+// Each lasts as long as its group, needs the right on that group, and is replicated to other
+// clusters. Pure.
 #ifndef GEMINGA_BROKER_NAMES_SHARE_GROUPS_H
 #define GEMINGA_BROKER_NAMES_SHARE_GROUPS_H
 
@@ -7,7 +8,7 @@
 
 #define BROKER_POP_GROUP_PREFIX "rocketmq-pop."
 
-// Removes the prefix of a share group of Kafka or a popping group of RocketMQ, if there is one.
+// Removes the prefix of a Kafka share group or a RocketMQ POP group, if there is one.
 static inline bool broker_share_prefix_strip(struct rt_bytes *subscription) {
     return rt_bytes_strip(subscription, BROKER_SHARE_GROUP_PREFIX) ||
            rt_bytes_strip(subscription, BROKER_POP_GROUP_PREFIX);

@@ -17,7 +17,8 @@ static void sibling_name(const struct broker_name *name, struct rt_bytes local,
     rt_buf_append(full, local);
 }
 
-// The broker writes to the target with its own rights, so this keeps clients out of system topics.
+// Whether clients may use the target. The broker writes to it with its own rights, so this check
+// keeps clients out of system topics.
 static bool is_of_clients(const struct broker_name *staging, struct rt_bytes local) {
     struct rt_buf full = {0};
     struct broker_name target;
@@ -31,7 +32,8 @@ static bool is_of_clients(const struct broker_name *staging, struct rt_bytes loc
 
 // DELAYED MESSAGES
 
-// Removes the last dot and what follows it, and returns the latter. Empty: there is no dot.
+// Removes the last dot and what follows it, and returns the latter, or an empty text if there is no
+// dot.
 static struct rt_bytes last_part_take(struct rt_bytes *text) {
     size_t at = text->size;
     while (at && text->data[at - 1] != '.') at--;

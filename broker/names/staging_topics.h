@@ -15,11 +15,12 @@
 
 #define BROKER_HALF_PREFIX "__half."
 #define BROKER_HALF_LETTERS_SUFFIX "-DLQ"
-// Has an empty record for each staging topic, named by its encoded full name. That of a deleted
-// staging topic stays for some seconds.
+// The metadata path with an empty record for each staging topic, named by its encoded full name.
+// The record of a deleted staging topic stays for some seconds.
 #define BROKER_HALF_LIST_PATH "/admin/half-topics"
-// Has an ephemeral record, named likewise, for each topic without partitions that is being deleted
-// if it is empty. Meanwhile no staging topic with delayed messages is bound to that topic.
+// The metadata path with an ephemeral record, named likewise, for each non-partitioned topic that
+// is being deleted on condition that it is empty. Meanwhile no staging topic with delayed messages
+// is bound to that topic.
 #define BROKER_EMPTY_DELETIONS_PATH "/admin/empty-deletions"
 #define BROKER_HALF_CHECKS "check"  // the only subscription of a staging topic
 #define BROKER_DELAYS_PREFIX "__delay."
@@ -35,8 +36,8 @@ enum broker_half_role {
     BROKER_HALF_LETTERS,
     BROKER_HALF_DELAYS,         // a staging topic with delayed messages
     BROKER_HALF_UNSENT_DELAYS,  // its TOPIC-unsent, which is an ordinary topic but for its rights
-    // It has no group or no target, is not persistent or a partition, or its target is a topic that
-    // only brokers may write to.
+    // The name has no group or no target, is not persistent, is a partition, or its target is a
+    // topic that only brokers may write to.
     BROKER_HALF_INVALID
 };
 
@@ -57,7 +58,7 @@ static inline bool broker_name_holds_delays(const struct broker_name *name) {
 }
 // Appends the full name of the staging topic of a partition, or of a topic without partitions.
 void broker_delays_staging(const struct broker_name *target, uint64_t tag, struct rt_buf *full);
-// The reverse, for a name that holds delays.
+// Appends the full name of the target of a staging topic that holds delayed messages.
 void broker_delays_target(const struct broker_name *staging, struct rt_buf *full);
 
 #endif

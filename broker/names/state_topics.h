@@ -14,7 +14,8 @@ static inline bool broker_name_is_own_log(const struct broker_name *topic) {
         topic->full, RT_BYTES_LITERAL("persistent://pulsar/system/" BROKER_OWN_LOG_LOCAL));
 }
 
-// Also the compacted logs of Kafka's and RocketMQ's listeners. `local` is a name in pulsar/system.
+// Whether the topic is a state machine's own log, or a compacted log of Kafka's or RocketMQ's
+// listener. `local` is a name in pulsar/system.
 static inline bool broker_local_is_machine_log(struct rt_bytes local) {
     return rt_bytes_starts_with(local, RT_BYTES_LITERAL(BROKER_OWN_LOG_LOCAL)) ||
            rt_bytes_starts_with(local, RT_BYTES_LITERAL("__kafka_")) ||

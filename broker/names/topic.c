@@ -76,7 +76,7 @@ rt_err broker_name_parse(struct rt_bytes full, struct broker_name *name) {
     if (!name->is_persistent && !rt_bytes_starts_with(rest, rt_bytes_of(other))) return RT_EINVAL;
     rest = rt_bytes_skip(rest, strlen(name->is_persistent ? persistent : other));
     if (!part_take(&rest, &name->tenant) || !part_take(&rest, &name->space)) return RT_EINVAL;
-    // A name of the first version: `space` is the cluster so far.
+    // A name of Pulsar's first version: so far `space` has only the cluster.
     if (rest.size && memchr(rest.data, '/', rest.size)) {
         struct rt_bytes space;
         if (!part_take(&rest, &space)) return RT_EINVAL;

@@ -20,7 +20,7 @@ struct broker_name {
 // Appends the full name of a topic. `given` may be a short name: "local" or
 // "tenant/namespace/local".
 void broker_name_complete(struct rt_bytes given, struct rt_buf *full);
-// Splits a full name into its parts. RT_EINVAL: it is not a valid topic name.
+// Splits a full name into its parts. Fails with RT_EINVAL if it is not a valid topic name.
 rt_err broker_name_parse(struct rt_bytes full, struct broker_name *name);
 
 // Returns "tenant/namespace" of a parsed name.
@@ -39,7 +39,7 @@ bool broker_namespace_needs_no_record(struct rt_bytes space);
 // Whether only brokers use the topic, by the list in Pulsar's SystemTopicNames. Other names that
 // begin with "__" are ordinary topics.
 bool broker_name_is_system(const struct broker_name *topic);
-// The same for the persistent topic `local` of a namespace.
+// Like broker_name_is_system, for the persistent topic `local` of a namespace.
 bool broker_local_name_is_system(const char *tenant, const char *space, struct rt_bytes local);
 
 // Topics through which brokers with Pulsar's extensible load manager talk to each other: changes of
@@ -69,7 +69,7 @@ void broker_name_encode(struct rt_bytes text, struct rt_buf *out);
 rt_err broker_name_decode(struct rt_bytes text, struct rt_buf *out);
 // Appends the name of the topic's managed ledger: tenant/namespace/persistent/encoded.
 void broker_name_managed(const struct broker_name *name, struct rt_buf *out);
-// The reverse: appends a full name, which is not checked. RT_EINVAL: nothing was appended.
+// The reverse: appends a full name, which is not checked. On RT_EINVAL nothing was appended.
 rt_err broker_name_of_managed(struct rt_bytes managed, struct rt_buf *full);
 
 // Returns the local name without the suffix -partition-N, if it has one.

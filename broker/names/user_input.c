@@ -16,7 +16,8 @@ static bool is_hidden(uint32_t code) {
     return false;
 }
 
-// Common names of certificates have spaces, and some scripts need the two joiners.
+// Whether the character is allowed only inside a name. Common names of certificates have spaces,
+// and some scripts need the two joiners.
 static bool is_only_inner(uint32_t code) {
     return code == ' ' || code == 0x3000 || code == 0x200c || code == 0x200d;
 }

@@ -9,8 +9,8 @@
 
 struct rt_option;
 
-// RT_EINVAL: `why`, which may be NULL, begins with `what`, such as "The role". It does not repeat
-// the name.
+// Fails with RT_EINVAL for such a name. `why`, which may be NULL, then begins with `what`, such as
+// "The role", and does not repeat the name.
 rt_err broker_typed_name_check(const char *what, struct rt_bytes name, struct rt_why *why);
 // The `check` of an option with a list of names (runtime/text/comma_list.h).
 rt_err broker_typed_names_check(const struct rt_option *option, const char *value,

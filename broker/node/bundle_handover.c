@@ -81,8 +81,8 @@ static void evict(struct rt_task *task) {
 }
 
 // TIME LIMIT. One topic that hangs, for example because its bookies do not answer, must not keep
-// all others of the bundle from being opened elsewhere. Its clients are disconnected already. When
-// another broker opens it, the bookies refuse all that this one may still write.
+// the rest of the bundle from being opened elsewhere. Its clients are disconnected already. When
+// another broker opens it, the bookies refuse all that this broker may still write.
 
 static void on_named(struct rt_task *task) {
     one_back(rt_container_of(task, struct visit, late)->round);

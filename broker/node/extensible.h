@@ -14,14 +14,14 @@ struct broker_extensible;
 // Returns NULL if the configuration names another load manager. The next functions accept that.
 struct broker_extensible *broker_extensible_new(struct rt_loop *loop,
                                                 const struct broker_config *config);
-// RT_EINVAL: this load manager lacks another setting.
+// Fails with RT_EINVAL if this load manager needs another setting that is missing.
 rt_err broker_extensible_check(const struct broker_config *config, struct rt_why *why);
 // For the options of broker/cluster/owners.
 struct broker_units *broker_extensible_units(struct broker_extensible *extensible);
-// The broker serves clients. Borrows all three.
+// Called when the broker begins to serve clients. Borrows the last three arguments.
 void broker_extensible_start(struct broker_extensible *extensible, struct broker_owners *owners,
                              struct client *client, const struct broker_load_settings *settings);
-// A load report of this broker.
+// Takes a load report of this broker.
 void broker_extensible_report(struct broker_extensible *extensible, struct rt_bytes report);
 // Call it before the client is closed.
 void broker_extensible_close(struct broker_extensible *extensible, struct rt_loop *loop,

@@ -57,7 +57,7 @@ static void next(struct broker_founding *founding) {
 }
 #pragma GCC diagnostic pop
 
-// After an error the cluster may be an upgraded one, too.
+// Warns of changed defaults after an error, since the cluster may then be an upgraded one.
 static void on_release(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     const char *line = (const char *)founding->config->process.changed_defaults->data;

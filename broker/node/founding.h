@@ -13,7 +13,7 @@
 struct broker_founding {
     struct meta_records *records;
     const struct broker_config *config;  // borrowed
-    // Called once, later. `what`: the step that failed.
+    // Called once, later. `what` is the step that failed.
     void (*done)(struct broker_founding *founding, rt_err err, const char *what);
 
     struct broker_store_guard guard;  // private from here

@@ -19,7 +19,8 @@ const struct broker_listener_kind *const broker_listener_table[] = {
     &broker_rocketmq_listener, NULL,
 };
 
-// SETTINGS. Those of the rows lie one after the other in `listener_settings` of the configuration.
+// SETTINGS. The settings of the table's listeners lie one after the other in `listener_settings` of
+// the configuration.
 
 static size_t settings_offset(const struct broker_listener_kind *const *rows, size_t row) {
     enum { WORD = sizeof(uint64_t) };

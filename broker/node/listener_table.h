@@ -23,8 +23,9 @@ void broker_listener_keys_open(const struct broker_listener_kind *const *rows,
 // Returns the settings of a row within `config` if its listener is enabled, otherwise NULL.
 const void *broker_listener_settings(const struct broker_listener_kind *const *rows, size_t row,
                                      const struct broker_config *config);
-// The same for a row of broker_listener_table that a broker opens. Besides the enabled listeners
-// that is AMQP's wherever MQTT's is enabled, since queues may be bound to amq.topic.
+// Like broker_listener_settings, for a row of broker_listener_table that a broker opens. It opens
+// the enabled listeners, and also AMQP's wherever MQTT's is enabled, since queues may be bound to
+// amq.topic.
 const void *broker_listener_settings_to_open(size_t row, const struct broker_config *config);
 // Runs the checks of all enabled listeners, which may block.
 rt_err broker_listener_table_check(const struct broker_config *config, struct rt_why *why);

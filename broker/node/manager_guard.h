@@ -12,8 +12,8 @@ struct broker_manager_guard {
     struct meta_records *records;
     const char *own_id;  // of this broker, whose former registration does not matter; "": not known
     bool is_extensible;  // the load manager of this broker
-    // Called once, later. `problem`: another broker has the other load manager; NULL: none has, or
-    // `err` says why it is not known.
+    // Called once, later. `problem` is set if another broker has the other load manager. If it is
+    // NULL, none has, or `err` says why that is not known.
     void (*done)(struct broker_manager_guard *guard, rt_err err, const char *problem);
 
     struct meta_record_op op;  // private from here

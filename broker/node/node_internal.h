@@ -27,7 +27,8 @@ struct node_part {
     struct broker_shard shard;
     struct broker_node *node;
     struct rt_loop *loop;
-    // Posted to the shard's loop; completion there; posted back to the node's loop.
+    // `task` is posted to the shard's loop, `told` is the completion there, and `done` is posted
+    // back to the node's loop.
     struct rt_task task, told, done;
     struct node_listeners_walk walk;
     struct backup_member *backup;  // NULL: not serving yet

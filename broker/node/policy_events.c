@@ -24,7 +24,7 @@ struct broker_policy_events {
     struct broker_topics *topics[];
 };
 
-// CHANGES are told to all loops.
+// CHANGES are announced to all loops.
 
 struct news {
     struct rt_task task;

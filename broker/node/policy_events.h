@@ -12,16 +12,16 @@
 
 struct broker_policy_events;
 
-// `topics`: those of all loops, copied; the first is of `loop`.
+// `topics` has the topics of each loop, and is copied. Its first item belongs to `loop`.
 struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
                                                        struct broker_topics *const *topics,
                                                        unsigned count,
                                                        const struct broker_config *config);
-// The client that reads them, for other parts of the broker; NULL: it is not connected, or other
-// brokers do not know its login.
+// Returns the client that reads the policies, for other parts of the broker. Returns NULL if it is
+// not connected, or other brokers do not know its login.
 struct client *broker_policy_events_client(const struct broker_policy_events *events);
 struct topic_policies *broker_policy_events_of(const struct broker_policy_events *events);
-// The broker serves clients at this URL. `url_tls`: NULL: not with TLS.
+// Called when the broker serves clients at this URL. `url_tls` is NULL without TLS.
 void broker_policy_events_start(struct broker_policy_events *events, const char *url,
                                 const char *url_tls);
 // The next functions accept NULL.

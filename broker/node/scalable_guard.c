@@ -9,7 +9,8 @@ static const char root[] = "/topics";
 
 static void path_visit_next(struct broker_scalable_guard *guard);
 
-// A watch of a session that is ending cannot be cancelled, and is still called.
+// Waits for the watch to end: that of a session that is ending cannot be cancelled, and is still
+// called.
 static void guard_maybe_closed(struct broker_scalable_guard *guard) {
     const struct rt_list *registrations = &guard->watch.registrations;
     if (guard->is_busy) return;
@@ -70,7 +71,8 @@ static void path_push(struct broker_scalable_guard *guard, const char *path) {
     rt_buf_append(&guard->waiting, RT_BYTES(&path, sizeof(path)));
 }
 
-// Another program on the same metadata servers may use the same path.
+// Checks the record's content, since another program on the same metadata servers may use the same
+// path.
 static void on_topic(struct meta_record_op *op, rt_err err) {
     static const char mark[] = "\"segments\"";
     struct broker_scalable_guard *guard = rt_container_of(op, struct broker_scalable_guard, op);
@@ -121,7 +123,7 @@ static void search_begin(struct rt_timer *again) {
                        on_root);
 }
 
-// The root has changed, or the session has ended.
+// Called when the root has changed, or the session has ended.
 static void on_change(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct broker_scalable_guard *guard =
         rt_container_of(watch, struct broker_scalable_guard, watch);

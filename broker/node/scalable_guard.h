@@ -12,7 +12,7 @@
 
 struct broker_scalable_guard {
     // Called with NULL once a whole search has found no scalable topic: the broker may start.
-    // Called with a text, for the last time, if there is one, or if the broker may not read the
+    // Called a last time, with a text, if there is such a topic or the broker may not read the
     // records: it must not start, or must stop. After other errors the guard searches again.
     void (*decided)(struct broker_scalable_guard *guard, const char *problem);
 

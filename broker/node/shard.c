@@ -106,7 +106,7 @@ static void on_dynamic(struct broker_dynamic *dynamic) {
     if (shard->reconfigured) shard->reconfigured(shard);
 }
 
-// Dynamic options replace texts, so each shard has its own.
+// Each shard has its own copy of the configuration, since dynamic options replace its texts.
 static void config_copy(struct broker_shard *shard, const struct broker_config *config) {
     rt_config_defaults(&broker_options, &shard->config);
     rt_config_copy(&broker_options, &shard->config, config);

@@ -45,15 +45,16 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
                          struct rt_why *why);
 // Turns transactions on, whatever the configuration says. No topic has been loaded yet.
 void broker_shard_transact(struct broker_shard *shard, unsigned index);
-// Opens its collector of orphans, once the topics have their owners. Only the first shard sweeps,
-// and copies the ledgers of a restored cluster from its backup.
+// Opens the shard's collector of orphans, once the topics have their owners. Only the first shard
+// sweeps, and copies the ledgers of a restored cluster from its backup.
 void broker_shard_collect(struct broker_shard *shard, unsigned index);
 // Closing has two steps, also for a shard that was never opened: broker_shard_leave closes the
 // topics and tells their clients to look them up again; broker_shard_close closes everything else.
 void broker_shard_leave(struct broker_shard *shard, struct rt_task *left);
 void broker_shard_close(struct broker_shard *shard, struct rt_task *closed);
-// Number of open topics. Called on the loop `asker`. If that is not the shard's loop, the number is
-// that of an earlier call, and a new one is asked for, which must arrive before the shard is freed.
+// Returns the number of open topics. Called on the loop `asker`. If that is not the shard's loop,
+// it returns the result of an earlier call and requests a new count, which must arrive before the
+// shard is freed.
 unsigned broker_shard_topics_left(struct broker_shard *shard, struct rt_loop *asker);
 
 #endif

@@ -101,7 +101,8 @@ static void pair_metrics_print(struct broker_admin_guest *guest, struct rt_buf *
     standby_pair_metrics_print(rt_container_of(guest, struct broker_supervisor, guest)->pair, out);
 }
 
-// A standby that could not serve after its promotion is of no use, so its start checks as much.
+// A standby's start makes the same checks as a broker's, since one that could not serve after its
+// promotion is of no use.
 static rt_err pair_open(struct broker_supervisor *self, struct rt_why *why) {
     const struct broker_node_options *node = &self->options;
     const struct standby_pair_options options = {.config = node->config,

@@ -9,11 +9,12 @@
 #include "broker/standby/pair.h"
 
 struct broker_supervisor {
-    // Set by the caller, who zeroes all others.
-    // The broker has begun to serve, or the role is known to keep it from serving: then `node` is
-    // NULL, and `hindrance` as in standby_pair_hindrance. Called again at each change of the two.
+    // The caller sets the callbacks and zeroes the rest. `ready` is called when the broker has
+    // begun to serve, or when its role is known to keep it from serving; then `node` is NULL, and
+    // `hindrance` is as in standby_pair_hindrance. It is called again whenever one of the two
+    // changes.
     void (*ready)(struct broker_supervisor *supervisor, const char *hindrance);
-    // The caller has to close the supervisor.
+    // After this callback the caller has to close the supervisor.
     void (*failed)(struct broker_supervisor *supervisor, rt_err err, const char *what);
     unsigned planted_bugs;  // tests only: STANDBY_BUG_...
     // ----

@@ -57,7 +57,8 @@ struct added {
     struct taking *taking;   // NULL: none is under way
 };
 
-// Holds the topic, also between two attempts.
+// The process of taking over the first partition's subscriptions. It holds the topic, even between
+// two attempts.
 struct taking {
     struct added *added;
     struct broker_topic *topic;
@@ -96,19 +97,21 @@ static const char *first_path_of(const struct broker_topic *topic, struct rt_are
     return rt_arena_print(arena, "/managed-ledgers/%.*s-0", (int)(strrchr(own, '-') - own), own);
 }
 
-// The holders of a hold create its dependents themselves.
+// Whether the new partition takes this subscription. Not the dependents of a hold, which its
+// holders create themselves.
 static bool is_taken(const struct broker_topic *topic, struct rt_bytes name) {
     return !broker_subscription_is_reserved(topic->topics, name) &&
            (!broker_label_is_own(name) || broker_label_is_hold(name));
 }
 
-// `cursor` has read the record of a cursor of the first partition.
+// Whether the first partition got this subscription during the grace period. `cursor` has read its
+// record.
 static bool is_late(const struct added *self, const struct meta_record_op *cursor) {
     return cursor->made_zxid > self->grace.zxid &&
            cursor->made_ms - self->lead_ms <= self->grace.end_ms;
 }
 
-// ARRIVALS. The publish times of messages do not serve, since they come from producers' clocks.
+// ARRIVALS. The publish times of messages cannot be used, since they come from producers' clocks.
 
 static void arrival_note(struct added *self, uint64_t ordinal) {
     const struct arrival now = {now_ms(self->part.topic), ordinal};
@@ -121,8 +124,9 @@ static void arrival_note(struct added *self, uint64_t ordinal) {
         rt_buf_append(&self->arrivals, RT_BYTES(&now, sizeof(now)));
 }
 
-// Returns an ordinal up to which all entries were stored before a time of the metadata service. A
-// prompt consumer gets the least allowance for that clock, since it does not want earlier messages.
+// Returns an ordinal up to which all entries were stored before the time `ms` of the metadata
+// service. A prompt consumer gets the smallest allowance for clock skew, since it does not want
+// earlier messages.
 static uint64_t stored_before(const struct added *self, int64_t ms) {
     const struct arrival *arrivals = (const struct arrival *)self->arrivals.data;
     const int64_t delay_ms = now_ms(self->part.topic) - ms - PROMPT_MS;
@@ -135,7 +139,7 @@ static uint64_t stored_before(const struct added *self, int64_t ms) {
     return last;
 }
 
-// Of the entries of former owners it knows only when their ledgers were closed.
+// For the entries of former owners, only the times at which their ledgers were closed are known.
 static void grace_begin(struct added *self, struct grace grace) {
     const struct proto_ml_info *info = managed_ledger_info(self->part.topic->log);
     const struct broker_ledger_list *spans = managed_ledger_spans(self->part.topic->log);
@@ -182,7 +186,8 @@ static bool goes_on(struct taking *self, rt_err err) {
     return false;
 }
 
-// The metadata service has dated the mark no earlier than the broker has begun to write it.
+// Measures how far the metadata service's clock leads: it cannot have dated the mark before the
+// broker began to write it.
 static void on_dated(struct meta_record_op *op, rt_err err) {
     struct taking *self = rt_container_of(op, struct taking, record);
     if (!goes_on(self, err)) return;
@@ -249,7 +254,8 @@ static bool is_mirror_name(struct rt_bytes name) {
            rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_LOG_START_MIRROR));
 }
 
-// The record of a cursor that has a ledger lacks the numbers, so the name has to decide then.
+// The record of a cursor that has a ledger lacks the numeric properties, so the name has to decide
+// then.
 static bool is_mirror(const struct taking *self) {
     if (self->cursor.cursor_ledger >= 0) return is_mirror_name(rt_buf_bytes(&self->name));
     for (size_t i = 0; i < self->cursor.property_count; i++) {
@@ -259,7 +265,7 @@ static bool is_mirror(const struct taking *self) {
     return false;
 }
 
-// A damaged record only costs the properties.
+// If the record is damaged, only the properties are lost.
 static void cursor_decode(struct taking *self, struct rt_bytes stored) {
     struct rt_bytes plain;
     enum proto_ml_compression compression;
@@ -324,7 +330,7 @@ static void on_synced(struct meta_record_op *op, rt_err err) {
                      on_listed);
 }
 
-// A metadata server that lags would list too few cursors.
+// Syncs first, since a metadata server that lags would list too few cursors.
 static void attempt_begin(struct rt_timer *retry) {
     struct taking *self = rt_container_of(retry, struct taking, retry);
     if (!goes_on(self, RT_OK)) return;

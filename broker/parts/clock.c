@@ -43,7 +43,8 @@ static uint64_t wall_us(const struct clock *self) {
     return rt_machine_wall_ns(rt_loop_machine(self->part.topic->loop)) / RT_NS_PER_US;
 }
 
-// Returns its time. By the time of the turn, it would gain what the turn has taken so far.
+// Advances the clock to at least `least_us`, and returns its time. Reads the loop's real clock:
+// with the turn's start time it would gain what the turn has taken so far.
 static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
     uint64_t passed_us = (rt_loop_clock(self->part.topic->loop) - self->at_ns) / RT_NS_PER_US;
     self->at_ns += passed_us * RT_NS_PER_US;
@@ -99,7 +100,7 @@ static void on_read(struct managed_lookup *lookup, const struct managed_answer *
     bool is_read =
         answer->entry && !broker_entry_facts(rt_slice_bytes(answer->entry->payload), &facts);
     uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0;
-    // A log without any times takes one read.
+    // The search stops at the first readable message, so a log without any times takes one read.
     bool goes_on = !time_us && (!is_read || facts.is_marker) && ++search->passed < PASSED_MAX;
     if (!goes_on) return search_end(search->clock, time_us);
     search->ordinal--;
@@ -172,7 +173,7 @@ static void on_settings_change(struct broker_topic *topic) {
     if (topic->settings.replicates) clock_add(topic);
 }
 
-// A topic may get copies without sending any.
+// Adds the clock for a replicator, since a topic may receive copies without sending any.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (producer->is_replicator) clock_add(topic);

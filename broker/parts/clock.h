@@ -11,7 +11,7 @@
 
 #include "broker/topic/topic.h"
 
-// Returns an ordinal behind which the log has no message of another cluster.
+// Returns an ordinal after which the log has no message of another cluster.
 uint64_t broker_clock_last_copy(const struct broker_topic *topic);
 
 #endif

@@ -11,7 +11,7 @@
 #include "runtime/log.h"
 
 static const char index_key[] = "index";
-// Has the same value as that one while no entry has a higher index.
+// Has the same value as the property "index" while no entry has a higher index.
 static const char final_key[] = "geminga.finalIndex";
 
 static struct broker_entry_metadata *metadata_of(struct broker_part *part) {
@@ -38,7 +38,8 @@ static void on_final_saved(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Indexes are off now, so the entries that have one will be trimmed without a look at them.
+// Saves the last index: indexes are off now, so the entries that have one will be trimmed without
+// being read.
 static void final_save(struct broker_entry_metadata *self) {
     snprintf(self->final, sizeof(self->final), "%" PRId64, self->index);
     self->finals[0] = (struct proto_ml_property){rt_bytes_of(index_key), rt_bytes_of(self->final)};

@@ -28,7 +28,7 @@ struct broker_entry_metadata {
     bool is_final;
     bool needs_times;  // whatever the broker's setting: its clients search by the time of storing
     struct proto_ml_property finals[2];
-    // Trims: trim the topic once the property is written.
+    // `trims` means that the topic is trimmed once the property is written.
     bool is_saving, trims;
     struct managed_lookup lookup;
     struct managed_op op;

@@ -1,12 +1,13 @@
-// The table of parts: all features that plug into topics (broker/topic/part.h). A new feature is a
-// file in this folder, or a folder with several, and a line here. Its file defines
-// `broker_part_NAME`. That of `unclaimed` is in broker/topic, whose trimming asks it.
+// The table of all features that plug into topics (broker/topic/part.h). A new feature is a file in
+// this folder, or a folder with several, and a line here. Its file defines `broker_part_NAME`. The
+// file of `unclaimed` is in broker/topic, whose trimming calls it.
 #ifndef GEMINGA_BROKER_PARTS_PARTS_H
 #define GEMINGA_BROKER_PARTS_PARTS_H
 
 #include "broker/topic/part.h"
 
-// In the order in which they are asked. Offload is first, since others read the log when they load.
+// The features in the order in which they are called. Offload is first, since others read the log
+// when they load.
 #define BROKER_PARTS(X) \
     X(offload)          \
     X(former_standby)   \

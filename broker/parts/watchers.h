@@ -9,7 +9,8 @@
 
 // Embedded in the caller's state. The callback must not add or remove a watcher.
 struct broker_watcher {
-    // More entries may be readable, a limit has changed, or the topic has begun to close.
+    // Called when more entries may be readable, a limit has changed, or the topic has begun to
+    // close.
     void (*changed)(struct broker_watcher *watcher);
     struct rt_list link;  // private
 };
@@ -18,13 +19,13 @@ struct broker_watcher {
 void broker_watcher_add(struct broker_topic *topic, struct broker_watcher *watcher);
 void broker_watcher_remove(struct broker_watcher *watcher);
 bool broker_watcher_is_alone(const struct broker_watcher *watcher);  // on its topic
-// Returns the first watcher of the topic, or the one behind `previous`; NULL: there is none.
+// Returns the first watcher of the topic, or the one after `previous`, or NULL if there is none.
 struct broker_watcher *broker_watcher_next(const struct broker_topic *topic,
                                            const struct broker_watcher *previous);
 
 // An observer of all topics of a loop. Embedded in the caller's state.
 struct broker_load_observer {
-    // The topic was loaded, or its settings have changed.
+    // Called when the topic was loaded, or its settings have changed.
     void (*configured)(struct broker_load_observer *observer, struct broker_topic *topic);
     struct rt_list link;  // private
 };

@@ -8,7 +8,7 @@
 // Pauses the client until its address is counted, and closes it if there are too many. Returns NULL
 // if there is no limit.
 struct proxy_admission *proxy_admission_begin(struct proxy_client *client);
-// The client has no holds any more. `admission` may be NULL.
+// Called when the client has no holds any more. `admission` may be NULL.
 void proxy_admission_end(struct proxy_admission *admission, struct proxy_shard *shard);
 
 #endif

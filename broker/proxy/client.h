@@ -67,7 +67,8 @@ bool proxy_client_has_expired(const struct proxy_client *client);
 // Challenges the client unless that was done already. Returns false if it cannot answer.
 bool proxy_client_await_renewal(struct proxy_client *client, struct proxy_renewal *renewal);
 void proxy_client_renew(struct proxy_client *client, const struct proto_pulsar_auth_data *response);
-// The broker watches the expiry from now on. A change of the user closes the connection.
+// Called when the client enters its tunnel. From now on the broker watches the expiry of its
+// credentials, and a change of the user closes the connection.
 void proxy_client_enter_tunnel(struct proxy_client *client);
 // Ends all checks and frees the credentials.
 void proxy_client_forget_credentials(struct proxy_client *client);

@@ -97,7 +97,7 @@ static rt_err route_settle(struct proxy_config *config, struct proxy_route *rout
     return web_url_check(rt_arena_print(&config->arena, "%s.proxyTo", key), route->url, NULL, why);
 }
 
-// The HTTP server sets the headers that describe body and connection.
+// Refuses the headers that describe body and connection, since the HTTP server sets them.
 static bool header_is_valid(const char *name, const char *value) {
     static const char reserved[] =
         "Connection, Content-Length, Content-Type, Date, Transfer-Encoding";

@@ -48,7 +48,7 @@ const char *proxy_port_key(enum proxy_port port);
 // Returns the number of the port, or -1 if it is closed.
 int proxy_config_port(const struct proxy_config *config, enum proxy_port port);
 
-// `config` is zeroed before, and needs proxy_config_fini() also after an error.
+// The caller zeroes `config` first, and calls proxy_config_fini() even after an error.
 rt_err proxy_config_load(struct proxy_config *config, const struct rt_config_source *source,
                          struct rt_config_report *report);
 void proxy_config_fini(struct proxy_config *config);

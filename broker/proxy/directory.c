@@ -7,11 +7,12 @@
 #include "runtime/hash.h"
 
 enum { ENTRIES_MAX = 10000 };
-// An address may belong to another machine some time after its broker has left.
+// The lifetime of an entry. An address may belong to another machine some time after its broker has
+// left.
 #define LIFE_NS (300 * RT_NS_PER_S)
 #define SHARING_NS (60 * RT_NS_PER_S)
 #define DISCOVERY_INTERVAL_NS RT_NS_PER_S
-// A cluster that refuses the discovery is not asked again for so long.
+// A cluster that refuses the discovery is not asked again for this long.
 #define REFUSAL_NS (60 * RT_NS_PER_S)
 
 struct entry {

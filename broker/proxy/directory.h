@@ -11,7 +11,7 @@
 void proxy_directory_open(struct proxy_shard *shard);
 // Ends a discovery that is under way.
 void proxy_directory_stop(struct proxy_shard *shard);
-// The shard has no holds any more.
+// Called when the shard has no holds any more.
 void proxy_directory_close(struct proxy_shard *shard);
 
 void proxy_directory_learn(struct proxy_shard *shard, const struct proxy_target *broker);

@@ -10,8 +10,8 @@
 // The caller zeroes it once and sets the callbacks.
 struct proxy_discovery {
     void (*found)(struct proxy_discovery *discovery, const struct proxy_target *broker);
-    // RT_OK: every active broker was found. RT_EACCESS: the proxy may not ask. After any error
-    // nothing is known about the brokers that were not found.
+    // Called with RT_OK if every active broker was found, and with RT_EACCESS if the proxy may not
+    // ask. After any error nothing is known about the brokers that were not found.
     void (*done)(struct proxy_discovery *discovery, rt_err err);
     // Private
     struct proxy_shard *shard;

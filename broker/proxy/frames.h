@@ -11,7 +11,8 @@ enum { PROXY_PIECE_MAX = 256 << 10 };
 
 // For rt_measure_fn: returns the size of the next frame, or of the next piece if `is_raw`.
 size_t proxy_frame_measure(struct rt_bytes have, bool is_raw);
-// RT_EUNSUPPORTED: the command is unknown. The command borrows from `frame` and the arena.
+// Fails with RT_EUNSUPPORTED if the command is unknown. The command borrows from `frame` and the
+// arena.
 rt_err proxy_frame_decode(struct rt_bytes frame, struct rt_arena *arena,
                           struct proto_pulsar_command *command);
 // Replaces the content of `frame`, from which the command must not borrow.

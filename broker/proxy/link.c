@@ -81,7 +81,7 @@ static void response_send(struct proxy_link *link, struct rt_bytes method, struc
     proxy_command_send(&link->conn, &command);
 }
 
-// The client's credentials are not at fault, so it gets an error after which it tries again.
+// If the proxy gets no credentials, the client's are not at fault, so it gets a retriable error.
 static void on_credentials(struct client_credentials_request *request, rt_err err) {
     struct proxy_link *link = rt_container_of(request, struct proxy_link, credentials);
     link->awaits_credentials = false;
@@ -129,7 +129,8 @@ static void proxy_header_send(struct proxy_link *link) {
     rt_conn_send(&link->conn, RT_BYTES(header, w.written));
 }
 
-// A broker would refuse expired credentials with an error that is final for most clients.
+// Waits for new credentials if the client's have expired, since a broker would refuse them with an
+// error that is final for most clients.
 static void handshake_begin(struct rt_conn *conn) {
     struct proxy_link *link = link_of(conn);
     if (link->events->is_tunnel && site_of(link)->config->shared.reads_proxy_header)
@@ -139,7 +140,8 @@ static void handshake_begin(struct rt_conn *conn) {
     credentials_fetch(link);
 }
 
-// All links use one TLS context, which a dial of tls+tcp:// would create for each of them.
+// Starts TLS here so that all links share one TLS context; a dial of tls+tcp:// would create one
+// for each link.
 static void on_open(struct rt_conn *conn) {
     struct proxy_link *link = link_of(conn);
     if (!site_of(link)->client_tls) return handshake_begin(conn);
@@ -165,7 +167,8 @@ static void handshake_end(struct proxy_link *link, const struct proto_pulsar_com
 static void refusal_accept(struct proxy_link *link, const struct proto_pulsar_error *error) {
     if (error->error == PROTO_PULSAR_ERR_AUTHENTICATION_ERROR)
         client_credentials_reject(link->client->shard->credentials, &link->credentials);
-    // A client whose link has outlived some credentials gets a new link with its next request.
+    // On a connected link the error is retriable: if credentials have expired, the client gets a
+    // new link with its next request.
     link_fail(link, link->is_connected ? PROTO_PULSAR_ERR_SERVICE_NOT_READY : error->error,
               error->message);
 }

@@ -11,7 +11,7 @@ struct proxy_link;
 struct proxy_link_events {
     // True for a tunnel: the broker gets the client's features, and a PROXY header if that is set.
     bool is_tunnel;
-    // The broker has accepted the link. `frame` is its CONNECTED.
+    // Called when the broker has accepted the link. `frame` is its CONNECTED.
     void (*connected)(struct proxy_link *link, const struct proto_pulsar_connected *connected,
                       struct rt_bytes frame);
     // A link for lookups gets commands, except those about keep-alive and credentials.

@@ -6,9 +6,9 @@
 
 // The caller zeroes it once and sets `done`.
 struct proxy_login {
-    // RT_EACCESS: the credentials are refused. Other errors: they cannot be checked now. `why`
-    // is for the client. Without authentication the role is NULL. The arguments are valid during
-    // the call, which may free the login.
+    // RT_EACCESS means that the credentials are refused, and another error that they cannot be
+    // checked now. `why` is for the client. Without authentication the role is NULL. The arguments
+    // are valid during the call, which may free the login.
     void (*done)(struct proxy_login *login, rt_err err, const struct broker_identity *identity,
                  const char *why);
     // Private

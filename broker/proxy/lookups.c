@@ -8,7 +8,8 @@
 #include "runtime/hash.h"
 
 enum { REDIRECTS_MAX = 10, REQUEST_SIZE_MAX = 64 << 10 };
-// A broker with requests that was silent for one check gets a PING, and is given up at the next.
+// A broker that has pending requests and was silent for one check gets a PING, and is given up at
+// the next check.
 #define CHECK_NS (5 * RT_NS_PER_S)
 #define REQUEST_NS (30 * RT_NS_PER_S)
 #define IDLE_NS (180 * RT_NS_PER_S)
@@ -133,7 +134,8 @@ static void request_give_up(struct proxy_lookups *lookups, struct request *reque
     request_fail(lookups, request, PROTO_PULSAR_ERR_SERVICE_NOT_READY, rt_bytes_of(why));
 }
 
-// The last step of every event, because the callback may close the lookups.
+// Completes the probe if no request is left. Must be the last step of every event, because the
+// callback may close the lookups.
 static void probe_settle(struct proxy_lookups *lookups) {
     struct proxy_probe *probe = lookups->probe;
     struct rt_buf failure = lookups->probe_failure;
@@ -237,7 +239,7 @@ static void lookup_continue(struct proxy_lookups *lookups, struct request *reque
     request_send(lookups, request, &broker);
 }
 
-// Returns NULL for the answer to a request that has timed out.
+// Returns the request that the reply belongs to, or NULL if it has timed out.
 static struct request *request_answered(struct line *line, struct proto_pulsar_command *command) {
     struct request *request = NULL;
     bool is_error = command->type == PROTO_PULSAR_ERROR;
@@ -346,7 +348,8 @@ static const struct proxy_link_events line_events = {
 
 // REQUESTS
 
-// The client must not choose the role, the listener or the owner that the broker assumes.
+// Removes the fields by which a client could choose the role, the listener or the owner that the
+// broker assumes.
 static void claims_remove(struct proto_pulsar_command *command) {
     if (command->type == PROTO_PULSAR_LOOKUP) {
         const struct proto_pulsar_lookup given = command->lookup;

@@ -18,10 +18,10 @@ struct proxy_probe {
 };
 
 struct proxy_lookups *proxy_lookups_open(struct proxy_client *client);
-// Drops all requests without an answer. The memory is freed when the links have closed.
+// Drops all requests without replying. The memory is freed when the links have closed.
 void proxy_lookups_close(struct proxy_lookups *lookups);
 
-// Returns false if the command is none of these requests. The command is changed.
+// Returns false if the command is not a request that the lookups serve. The command is changed.
 bool proxy_lookups_serve(struct proxy_lookups *lookups, struct proto_pulsar_command *command);
 // One probe may be under way. `done` is called in a later turn, unless the lookups are closed.
 void proxy_lookups_probe(struct proxy_lookups *lookups, struct rt_bytes topic,

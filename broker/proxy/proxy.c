@@ -64,7 +64,7 @@ static void on_http_closed(struct rt_http_closing *closing) {
     part_closed(rt_container_of(closing, struct port, closing)->proxy);
 }
 
-// The ports are closed before the shards are told, so a stopped shard gets no new connection.
+// The ports are closed before the shards are stopped, so a stopped shard gets no new connection.
 void proxy_close(struct proxy *proxy, struct rt_task *closed) {
     proxy->closed = closed;
     rt_timer_cancel(&proxy->rate_timer);
@@ -187,7 +187,8 @@ static rt_err port_open(struct proxy *proxy, enum proxy_port kind, struct rt_why
                         : rt_listener_open(&port->listener, proxy->machine->loops[0], address,
                                            &events, true, tls, why);
     if (err) return rt_why_prefix(why, err, "%s", proxy_port_key(kind));
-    // A client opens a connection for lookups and then a tunnel, which has all the traffic.
+    // Shifts the round-robin over the loops, because each client opens a connection for lookups and
+    // then a tunnel, which has all the traffic.
     if (!is_web) rt_listener_shift_rounds(&port->listener);
     if (!is_web && config->shared.reads_proxy_header)
         rt_listener_read_proxy_headers(&port->listener, config->shared.trusted_proxies);

@@ -5,7 +5,8 @@
 #define RATE_NS (60 * RT_NS_PER_S)
 // The time that a broker gets to take the last bytes of a client that has left.
 #define LAST_BYTES_NS (30 * RT_NS_PER_S)
-// A producer sends a message again if it misses the receipt, which may store the message twice.
+// The time that a broker gets for its last replies. A producer that misses a receipt resends the
+// message, which may then be stored twice.
 #define LAST_ANSWERS_NS (500 * RT_NS_PER_MS)
 
 static struct proxy_shard *shard_of(const struct proxy_relay *relay) {
@@ -14,7 +15,8 @@ static struct proxy_shard *shard_of(const struct proxy_relay *relay) {
 
 // TIME
 
-// Brokers send a PING every 30 s. A broker that is not read cannot be late.
+// Detects a silent broker; brokers send a PING every 30 s. Silence does not count while the proxy
+// does not read from the broker.
 static void silence_check(struct rt_timer *timer) {
     struct proxy_relay *relay = rt_container_of(timer, struct proxy_relay, timer);
     uint64_t limit_ns = shard_of(relay)->site->config->read_ms * RT_NS_PER_MS;
@@ -64,7 +66,7 @@ static void on_moved_to_client(struct rt_splice *splice, size_t size) {
     rt_conn_pause(&relay->link.conn);
 }
 
-// A piece that was received takes the same way as one that was spliced.
+// Forwards a piece that was read into memory, with the same accounting as one that was spliced.
 static void piece_pass(struct rt_splice *way, const struct rt_frame *piece) {
     for (unsigned i = 0; i < piece->piece_count; i++) rt_conn_pass_slice(way->to, piece->pieces[i]);
     way->moved(way, piece->size);

@@ -20,7 +20,7 @@ struct proxy_relay {
     bool is_running, is_broker_paused, is_ending;
 };
 
-// The link has connected.
+// Called when the link has connected.
 void proxy_relay_start(struct proxy_relay *relay);
 void proxy_relay_from_client(struct proxy_relay *relay, const struct rt_frame *piece);
 void proxy_relay_from_broker(struct proxy_relay *relay, const struct rt_frame *piece);

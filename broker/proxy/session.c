@@ -36,7 +36,7 @@ static void keep_alive_arm(struct session *session) {
     if (interval_s) rt_timer_after(&session->keep_alive, interval_s * RT_NS_PER_S);
 }
 
-// A client that is not read cannot be late.
+// Silence does not count while the proxy does not read from the client.
 static void keep_alive_fire(struct rt_timer *timer) {
     static const struct proto_pulsar_command ping = {.type = PROTO_PULSAR_PING};
     struct session *session = rt_container_of(timer, struct session, keep_alive);

@@ -12,7 +12,7 @@ void proxy_session_accept(struct proxy_shard *shard, struct rt_incoming *incomin
                           const struct rt_tls *tls);
 // Closes all sessions of the shard, after their queued output.
 void proxy_sessions_stop(struct proxy_shard *shard);
-// Closes them at once.
+// Closes all sessions of the shard at once.
 void proxy_sessions_abort(struct proxy_shard *shard);
 
 #endif

@@ -71,7 +71,8 @@ bool proxy_list_is_default(const char *list) {
     return true;
 }
 
-// After a mismatch only the last `*` takes one more character, so the time is at most quadratic.
+// After a mismatch only the last `*` is extended by one character, so the time is at most
+// quadratic.
 static bool pattern_matches(struct rt_bytes pattern, const char *host) {
     size_t at = 0, behind_star = 0;
     const char *retry = NULL;

@@ -62,7 +62,7 @@ static void service_open(struct tunnel_setup *setup) {
     link_open(setup, &config->services[setup->service++ % config->service_count], NULL);
 }
 
-// Whether two brokers promise the same to a client.
+// Whether two CONNECTED commands are equal apart from the server version.
 static bool greetings_are_equal(struct proto_pulsar_connected a, struct proto_pulsar_connected b) {
     struct rt_buf frames[2] = {0};
     a.server_version = b.server_version = RT_BYTES_LITERAL("");
@@ -183,7 +183,7 @@ static void on_probed(struct proxy_probe *probe, enum proto_pulsar_server_error 
     target_refuse(setup, "no broker has named it as the owner of the topic");
 }
 
-// The probe also waits for the answers to earlier requests, which must not land between relayed
+// The probe also waits for the replies to earlier requests, which must not land between relayed
 // bytes.
 void proxy_tunnel_confirm(struct proxy_tunnel *tunnel, struct proxy_lookups *lookups,
                           const struct proto_pulsar_command *command, struct rt_bytes frame) {

@@ -28,21 +28,21 @@ struct proxy_tunnel {
     enum proxy_tunnel_state state;
     struct proxy_relay relay;
     struct tunnel_setup *setup;  // It is freed when the relay starts.
-    // The state has become UNCONFIRMED or RELAYING, and the client is read again.
+    // Called when the state has become UNCONFIRMED or RELAYING, and the client is read again.
     void (*changed)(struct proxy_tunnel *tunnel);
 };
 
 // Notes the target of a CONNECT. An empty one stands for any broker.
 void proxy_tunnel_prepare(struct proxy_tunnel *tunnel, struct proxy_client *client,
                           struct rt_bytes target);
-// The client has logged in, and is paused with PROXY_PAUSE_SETUP.
+// Called when the client has logged in, and is paused with PROXY_PAUSE_SETUP.
 void proxy_tunnel_open(struct proxy_tunnel *tunnel);
 // Takes the first command of an UNCONFIRMED tunnel that only a broker can answer. `command` is NULL
 // if its type is unknown.
 void proxy_tunnel_confirm(struct proxy_tunnel *tunnel, struct proxy_lookups *lookups,
                           const struct proto_pulsar_command *command, struct rt_bytes frame);
 void proxy_tunnel_client_closed(struct proxy_tunnel *tunnel);
-// The client has no holds any more.
+// Called when the client has no holds any more.
 void proxy_tunnel_fini(struct proxy_tunnel *tunnel);
 
 #endif

@@ -26,8 +26,9 @@ void proxy_call_refuse(struct proxy_call *call, int status, const char *reason) 
     rt_http_reply_reason(proxy_call_end(call), status, reason);
 }
 
-// A page can send a token or a password only if it knows them. Brokers cannot check the name by
-// which a page has reached the proxy, since they get their own name as Host.
+// A request with a token or password is exempt, since a web page can send those only if it knows
+// them. Brokers cannot make this check, since they get their own name as Host, not the name by
+// which the page has reached the proxy.
 bool proxy_call_admit_page(struct proxy_call *call) {
     const struct broker_config *config = &call->shard->site->config->shared;
     const struct rt_http_sites sites = {.is_loopback = rt_host_is_loopback(config->bind_address),

@@ -8,7 +8,7 @@
 struct proxy_call;
 typedef void proxy_call_fn(struct proxy_call *call);
 
-// It lies in the request's arena, at the start of the struct of its route.
+// A call lies in the request's arena, at the start of its route's struct.
 struct proxy_call {
     struct proxy_shard *shard;
     struct rt_http_request *request;

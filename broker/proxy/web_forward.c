@@ -39,7 +39,7 @@ static void on_forwarded(struct rt_http_forward *forward, rt_err err) {
     proxy_call_end(&self->call);
 }
 
-// Returns false after refusing the call.
+// Checks the limits. If one is exceeded, refuses the call and returns false.
 static bool limits_pass(struct forward_call *self) {
     struct proxy_site *site = self->call.shard->site;
     self->budget = self->is_websocket ? &site->connections : &site->web_requests;
@@ -143,7 +143,8 @@ void proxy_forward_websocket(struct proxy_shard *shard, struct rt_http_request *
     proxy_call_authenticate(&self->call, forward_start);
 }
 
-// The router has compared decoded segments, so segments are counted and not bytes.
+// Returns the part of `path` after `prefix`. Counts segments and not bytes, since the router has
+// compared decoded segments.
 static const char *path_below(const char *path, const char *prefix) {
     for (; (prefix = strchr(prefix, '/')); prefix++) path += 1 + strcspn(path + 1, "/");
     return path;

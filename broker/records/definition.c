@@ -148,8 +148,8 @@ bool broker_definition_is_newer(const struct broker_definition *a,
     return a->digest != b->digest ? a->digest > b->digest : a->form > b->form;
 }
 
-// What was only found or lost does not get the time as its version, so that it loses against
-// every change that this cluster has not heard of yet.
+// A value that was only found or lost does not get the time as its version, so that it loses
+// against every change that this cluster has not heard of yet.
 void broker_definition_change(struct broker_definition *self, enum broker_definition_form form,
                               json_t *value, const char *cluster, int64_t now_ms) {
     bool is_weak = form == BROKER_DEFINITION_FOUND || form == BROKER_DEFINITION_MISSING;

@@ -1,5 +1,5 @@
-// The stored and transmitted form of a definition that travels between clusters. The mechanism is
-// in broker/service/definitions, whose README.md has the format. Pure.
+// The stored and transmitted form of a definition that is replicated between clusters. The
+// mechanism is in broker/service/definitions, whose README.md has the format. Pure.
 #ifndef GEMINGA_BROKER_RECORDS_DEFINITION_H
 #define GEMINGA_BROKER_RECORDS_DEFINITION_H
 
@@ -40,7 +40,7 @@ struct broker_definition_here {
     int64_t base;     // the digest of the local value as it was last read; 0: it was never read
     int64_t next;     // the digest of the value that is being applied; 0: none
     int64_t made_ms;  // of the subject that had `base`
-    // Of a guarded kind: when the period of sharing began in which the value was last read.
+    // For a guarded kind: the start of the sharing period in which the value was last read.
     int64_t period_ms;
     bool is_original;  // the value was there at its first read in that period
     bool is_pending;   // the record has arrived, and is not applied yet
@@ -54,8 +54,8 @@ struct broker_definition {
     enum broker_definition_form form;
     int64_t version;  // 0: there is no record
     int64_t changed_ms;
-    // The same by this cluster's clock. It is stored, and sent as an age. 0: the change may have
-    // been made while the clusters did not share.
+    // `changed_ms` by this cluster's clock. It is stored, and sent as an age. 0: the change may
+    // have been made while the clusters did not share.
     int64_t local_ms;
     int64_t digest;  // of the value
     int64_t first;   // the digest of the value that the changes began with; 0: not known
@@ -70,7 +70,8 @@ void broker_definition_name(const char *kind, const char *key,
 void broker_definition_path(struct rt_bytes space, const char *kind, const char *key,
                             struct rt_buf *path);
 
-// RT_EINVAL: `json` is no record, and `self` is zeroed. "here" is read only from a stored one.
+// Fails with RT_EINVAL, and zeroes `self`, if `json` is no record. "here" is read only from a
+// stored record.
 rt_err broker_definition_read(const json_t *json, bool is_stored, struct broker_definition *self);
 json_t *broker_definition_json(const struct broker_definition *self, bool is_stored);
 void broker_definition_copy(struct broker_definition *self, const struct broker_definition *from);
@@ -79,7 +80,8 @@ void broker_definition_fini(struct broker_definition *self);
 // A total order, so all clusters keep the same record whichever they get first.
 bool broker_definition_is_newer(const struct broker_definition *a,
                                 const struct broker_definition *b);
-// Makes the record a change of this cluster, newer than it was even if the clock is behind.
+// Records a change made by this cluster. The record becomes newer than it was, even if the clock is
+// behind.
 void broker_definition_change(struct broker_definition *self, enum broker_definition_form form,
                               json_t *value, const char *cluster, int64_t now_ms);
 

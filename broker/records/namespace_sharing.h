@@ -18,8 +18,8 @@ struct broker_sharing {
     bool is_inherited;
     bool keeps_queues_local;  // by BROKER_QUEUES_PROPERTY, or because it is inherited
     int64_t began_ms;         // when it last began to share; 0: never, or at its creation
-    // When its list of clusters or that property last changed; 0: never. The clusters may have
-    // worked apart until then.
+    // When the namespace's list of clusters or BROKER_QUEUES_PROPERTY last changed; 0: never. The
+    // clusters may have worked apart until then.
     int64_t changed_ms;
 };
 

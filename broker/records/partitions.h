@@ -12,7 +12,8 @@ static inline uint32_t broker_partitions_max(int64_t configured) {
     return is_lower ? (uint32_t)configured : BROKER_PARTITIONS_MAX;
 }
 
-// Members that a growth stores before it creates a partition. Clients do not see them.
+// Members that an increase of the partition count stores before it creates a partition. Clients do
+// not see them.
 #define BROKER_PARTITIONS_ADDED_FROM "geminga_addedFrom"
 #define BROKER_PARTITIONS_PREPARED "geminga_prepared"
 
@@ -33,7 +34,7 @@ void broker_partitions_path(const struct broker_name *name, struct rt_buf *path)
 
 struct meta_records;
 // Whether a missing record proves that there is no such partitioned topic. It does not while a
-// configuration store of several clusters is away.
+// configuration store of several clusters is unreachable.
 bool broker_partitions_are_current(const struct meta_records *records);
 
 #endif

@@ -14,7 +14,7 @@
 // A JSON object with the numbers "timeMs", "firstLedger" and "firstTransaction".
 #define BROKER_RECOVERY_PATH "/admin/recovery"
 
-// Zeroed: the history never went back.
+// A zeroed struct means that the cluster was never recovered to an earlier state.
 struct broker_recovery {
     int64_t time_ms;       // of the recovery, since 1970
     int64_t first_ledger;  // ledgers from before the cut have lower ids, and later ones do not
@@ -27,7 +27,7 @@ static inline bool broker_recovery_follows(struct broker_recovery recovery, int6
 }
 
 void broker_recovery_encode(struct broker_recovery recovery, struct rt_buf *out);
-// RT_ECORRUPT leaves `recovery` unchanged.
+// Fails with RT_ECORRUPT, and leaves `recovery` unchanged, if the bytes are malformed.
 rt_err broker_recovery_decode(struct rt_bytes bytes, struct broker_recovery *recovery);
 
 #endif

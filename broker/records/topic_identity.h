@@ -17,8 +17,9 @@
 
 // `properties` are those of the partitioned topic, or of a topic without partitions; may be NULL.
 json_t *broker_topic_identity(const json_t *properties, int64_t made_ms, const char *cluster);
-// Whether the deletion is that of this topic. Both may be NULL. A topic with another id is meant
-// if it is older by more than clocks can differ: clusters may have created it independently.
+// Whether the deletion applies to this topic. Both may be NULL. It also applies to a topic with
+// another id that is older by more than clocks can differ, since clusters may have created it
+// independently.
 bool broker_deletion_covers(const json_t *deletion, const json_t *identity);
 // Returns the deletion that follows `former`, which may be NULL. `others` are the other clusters.
 json_t *broker_deletion_next(const json_t *former, const json_t *identity, json_t *others,

@@ -13,13 +13,15 @@ struct broker_cluster_place {
     unsigned rank, count;  // of this cluster among the namespace's, by name; `count` is at least 1
 };
 
-// For the start of such a listener: lets the cluster note where its metadata is, so that a copy in
-// another place is not alone (broker/storage/offload/custody.h).
+// Called when a listener that needs the cluster's place starts. Lets the cluster record where its
+// metadata is, so that a copy in another place does not count as alone
+// (broker/storage/offload/custody.h).
 void broker_place_note(struct broker_service *service);
 
 struct broker_place_query {
-    // Called once in a later turn. RT_ENOTFOUND: the namespace does not exist, or is being deleted.
-    // After any other error nothing is known. It waits while the metadata service is away.
+    // Called once in a later turn. Fails with RT_ENOTFOUND if the namespace does not exist, or is
+    // being deleted. After any other error nothing is known. The query waits while the metadata
+    // service is unreachable.
     void (*done)(struct broker_place_query *query, rt_err err);
     struct broker_cluster_place place;  // result
     struct place_search *search;        // private; zeroed at first
@@ -29,7 +31,8 @@ void broker_place_query_start(struct broker_place_query *query, struct broker_se
                               const char *space);
 void broker_place_query_abandon(struct broker_place_query *query);  // harmless if it has ended
 
-// When the cluster's history last went back (broker/records/recovery.h), since 1970; 0: never.
+// Returns when the cluster was last recovered to an earlier state (broker/records/recovery.h), in
+// ms since 1970, or 0 for never.
 int64_t broker_service_recovered_ms(const struct broker_service *service);
 
 #endif

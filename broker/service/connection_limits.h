@@ -26,7 +26,8 @@ const char *broker_connection_enter(struct broker_connection_limits *limits, con
 // Called once for each permitted connection.
 void broker_connection_leave(struct broker_connection_limits *limits, const char *peer);
 
-// Why a stream has closed a client's connection with this error, for the log; NULL: it has not.
+// Returns, for the log, why the stream has closed a client's connection with this error, or NULL if
+// it has not.
 const char *broker_connection_end_reason(rt_err why);
 
 #endif

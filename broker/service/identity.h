@@ -71,16 +71,18 @@ struct broker_principal {
 // `lost` may be NULL if the principal never logs in and its grants have their own `revoked`.
 void broker_principal_init(struct broker_principal *principal, struct broker_service *service,
                            broker_access_lost_fn *lost);
-// RT_EACCESS: the credentials prove no role. RT_EREFUSED: they do, but the roles of proxy and
-// client do not fit together. RT_EUNREACHABLE, RT_EBUSY: the credentials cannot be checked now, so
-// the client should try again later. `why` is for the client and has no secret. After an error the
-// principal is not known, and may try again. RT_EAGAIN: `done` of the login gets one of the other
-// results in a later turn, unless the principal stops; no other login may begin until then.
+// Fails with RT_EACCESS if the credentials prove no role, with RT_EREFUSED if the roles of proxy
+// and client do not fit together, and with RT_EUNREACHABLE or RT_EBUSY if the credentials cannot be
+// checked now, so that the client should retry later. `why` is for the client and has no secret.
+// After an error the principal is not known, and may try again. After RT_EAGAIN, `done` of the
+// login gets one of the other results in a later turn, unless the principal stops; no other login
+// may begin until then.
 rt_err broker_principal_login(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why);
-// Replaces the credentials of a known principal at any time. RT_EACCESS: they are invalid or prove
-// another role, and nothing has changed. RT_ERESET: they are valid, but end a superuser's rights,
-// so the client has to connect anew. The other results are as above.
+// Replaces the credentials of a known principal at any time. Fails with RT_EACCESS, and changes
+// nothing, if they are invalid or prove another role. Fails with RT_ERESET if they are valid but
+// end a superuser's rights, so that the client has to reconnect. The other results are those of
+// broker_principal_login.
 rt_err broker_principal_renew(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why);
 static inline bool broker_principal_is_logging_in(const struct broker_principal *principal) {
@@ -90,7 +92,8 @@ static inline bool broker_principal_is_logging_in(const struct broker_principal 
 // are copied and may be NULL. Such a principal does not expire; the original one does.
 void broker_principal_assume(struct broker_principal *principal, const char *role,
                              const char *proxy);
-// Sets or replaces the lists of such a principal, which are copied. Its grants are checked again.
+// Sets or replaces the role lists of a principal that has assumed a role. They are copied. Its
+// grants are checked again.
 void broker_principal_set_role_lists(struct broker_principal *principal,
                                      struct broker_role_lists lists);
 // Sets `method` and `data` of a principal that has assumed a role. They are not checked.
@@ -101,10 +104,11 @@ void broker_principal_set_credentials(struct broker_principal *principal, struct
 void broker_principal_copy(struct broker_principal *principal, const struct broker_principal *from);
 // For the broker's own work, such as state machines on system topics: a superuser without a role.
 void broker_principal_assume_broker(struct broker_principal *principal);
-// The client has gone: a login waits no longer, and expiry is not reported. Everything else still
-// works.
+// Called when the client has gone. A login waits no longer, and expiry is not reported. Everything
+// else still works.
 void broker_principal_stop(struct broker_principal *principal);
-// Its grants have ended, and what was charged to it is released. Checks may still be under way.
+// The principal's grants must have ended, and what was charged to it must be released. Checks may
+// still be under way.
 void broker_principal_fini(struct broker_principal *principal);
 
 // Whether the principal needs no permissions now. A user of the store may cease to be a superuser,
@@ -128,13 +132,13 @@ struct broker_access {
     // wants created; "": none.
     struct rt_bytes subscription;
     bool accepts_any_topic;  // the permission on any one topic of `space` is enough
-    // What rules are asked (broker/auth/rules/question.h). The members above say what a grant has
-    // to give if no rule decides.
+    // The request that is put to the rules (broker/auth/rules/question.h). The members above say
+    // what a grant has to give if no rule decides.
     struct broker_question question;
     bool asks_only_denials;  // it is permitted unless a rule denies it, as for a copy of messages
     bool is_quiet;           // a refusal is no denial for the audit log, as when a list is filtered
 };
-// Returns `space`, or the same of `topic`.
+// Returns the namespace of `topic`, or `space` if there is no topic.
 static inline struct rt_bytes broker_access_space(const struct broker_access *access) {
     const struct broker_name *topic = access->topic;
     if (!topic) return access->space;
@@ -142,9 +146,9 @@ static inline struct rt_bytes broker_access_space(const struct broker_access *ac
 }
 
 struct broker_permission;
-// RT_EACCESS: the records were read and do not give the permission. RT_ENOTFOUND: the tenant does
-// not exist. RT_EUNREACHABLE: the metadata service cannot be reached. After this and any other
-// error nothing is known, and the client may try again.
+// Gets RT_EACCESS if the records were read and do not give the permission, RT_ENOTFOUND if the
+// tenant does not exist, and RT_EUNREACHABLE if the metadata service cannot be reached. After the
+// last, and any other error, nothing is known, and the client may try again.
 typedef void broker_permission_fn(struct broker_permission *permission, rt_err err);
 struct broker_permission {  // private; zeroed or used before
     struct broker_permission_check *check;
@@ -168,18 +172,20 @@ bool broker_permission_covers(const struct broker_principal *principal,
 // `done` is not called, and the struct may be freed at once. Harmless if no check is under way.
 void broker_permission_abandon(struct broker_permission *permission);
 
-// What the rules alone say, at once and without records. The ruling is valid in this turn, and its
-// verdict until broker_rules_generation changes. A superuser gets BROKER_RULES_ALLOW.
+// Returns what the rules alone say, at once and without reading records. The ruling is valid in
+// this turn, and its verdict until broker_rules_generation changes. A superuser gets
+// BROKER_RULES_ALLOW.
 struct broker_ruling broker_principal_ruling(const struct broker_principal *principal,
                                              const struct broker_access *access);
 // Whether a list leaves out the topic with this full name, because a rule denies the action on it.
 bool broker_principal_is_denied(const struct broker_principal *principal, enum broker_action action,
                                 struct rt_bytes topic);
-// The rules of a namespace for one role, for broker_rules_ask. They are valid as long as the
-// generation. After an error nothing is known.
+// Finds the rules of a namespace for one role, for broker_rules_ask. They are valid until
+// broker_rules_generation changes. After an error nothing is known.
 rt_err broker_rules_subject(const struct broker_service *service, struct rt_bytes space,
                             struct rt_bytes role, struct broker_subject *subject);
-// By the configuration or as a user of the cluster. `list` is as in broker/types/roles.h, or NULL.
+// Whether the role is a superuser, by the configuration or as a user of the cluster. `list` is as
+// in broker/types/roles.h, or NULL.
 bool broker_role_is_superuser(const struct broker_service *service, const char *role,
                               const char *list);
 uint64_t broker_rules_generation(const struct broker_service *service);
@@ -209,7 +215,8 @@ void broker_grant_end(struct broker_grant *grant);  // harmless if it watches no
 // tenant's. If it uses a second tenant, as a proxy's or another broker's connection does, it goes
 // back to its role's. A topic and what is read from it are always charged to the topic's tenant.
 
-// Valid until it changes. NULL for the broker's own principal, and before a login that is needed.
+// Returns the principal's account, valid until that changes. NULL for the broker's own principal,
+// and before a required login.
 struct rt_account *broker_principal_account(struct broker_principal *principal);
 // Called only after a permission in this tenant was checked, so that no client can charge a tenant
 // on which it has no right. broker_grant_watch calls it. The tenant `pulsar` does not count.
@@ -220,7 +227,7 @@ void broker_principal_charge_stream(struct broker_principal *principal, struct r
 
 // THE SHARE OF A ROLE in a loop: memory (geminga.roleMemoryBytes) and time. The principals of a
 // role share it across all listeners. Superusers have no limits. What is charged here is also
-// charged to the state of the principal's account, and is admitted only if that has room.
+// charged to the state of the principal's account, and is admitted only if that has capacity.
 
 // For the consumers of broker/topic. Valid as long as the principal. NULL: no limit.
 struct broker_allowance *broker_principal_allowance(struct broker_principal *principal);
@@ -231,8 +238,9 @@ void broker_principal_charge(struct broker_principal *principal, size_t bytes);
 void broker_principal_release(struct broker_principal *principal, size_t bytes);
 // Whether a consumer of the role was blocked by the allowance since the last call.
 bool broker_principal_was_blocked(struct broker_principal *principal);
-// The client's requests have held the loop for `spent_ns` since `began_ns`. Returns for how long it
-// should not be read, so that slow requests of a role take at most half of the loop's time.
+// Records that the client's requests have held the loop for `spent_ns` since `began_ns`. Returns
+// for how long the client should not be read, so that slow requests of a role take at most half of
+// the loop's time.
 uint64_t broker_principal_spend(struct broker_principal *principal, uint64_t began_ns,
                                 uint64_t spent_ns);
 

@@ -98,7 +98,7 @@ void broker_connection_gate_close(struct broker_connection_gate *gate, struct rt
     gate_maybe_closed(gate);
 }
 
-// Runs on the gate's loop, like the next function.
+// Runs on the gate's loop, as does the next function.
 static void ticket_enter(struct broker_connection_ticket *ticket) {
     ticket->gate->tickets++;
     ticket->refusal = broker_connection_enter(&ticket->gate->limits, ticket->peer);

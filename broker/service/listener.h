@@ -85,7 +85,7 @@ struct broker_listener_kind {
     // The broker is stopping, and its topics still work. The listener takes no new work, and defers
     // `drained` when it has answered the work in flight, or after a few seconds. May be NULL.
     void (*drain)(struct broker_listener *listener, struct rt_task *drained);
-    // The topics are closed. Closes the ports and connections, then defers `closed`.
+    // Called when the topics are closed. Closes the ports and connections, then defers `closed`.
     void (*close)(struct broker_listener *listener, struct rt_task *closed);
     // Called on the loop of each service, where it defers `closed`. May be NULL.
     void (*close_loop)(struct broker_listener *listener, struct broker_service *service,

@@ -15,7 +15,7 @@
 struct broker_partitions_watch {
     // The number that the client knows; 0: not partitioned. The caller sets the first one.
     uint32_t partitions;
-    // `partitions` has changed. Errors and the deletion of the topic are not reported.
+    // Called when `partitions` has changed. Errors and the deletion of the topic are not reported.
     void (*changed)(struct broker_partitions_watch *watch);
 
     struct partitions_follower *follower;  // private

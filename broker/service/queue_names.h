@@ -9,16 +9,18 @@
 #include "broker/topic/queue_topic.h"
 #include "runtime/json/json.h"
 
-// Automatic creation gives such a topic no partitions. They would hide the topic of a queue that is
-// declared later from the clients of all other protocols.
+// Whether the topic may get a queue. Automatic creation gives such a topic no partitions, since
+// they would hide the topic of a queue that is declared later from the clients of all other
+// protocols.
 static inline bool broker_name_may_get_queue(const struct broker_service *service,
                                              const struct broker_name *name) {
     return rt_bytes_starts_with(name->local, RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX)) &&
            broker_service_address(service, "amqp") != NULL;
 }
 
-// As broker_resolve_partitions (resolve.h) without `creates`, for the topic of a new queue. If it
-// does not exist, the tenant must have room for it: RT_ETOOBIG, with `why`, says that it has none.
+// Like broker_resolve_partitions (resolve.h) without `creates`, for the topic of a new queue. Fails
+// with RT_ETOOBIG, and sets `why`, if the topic does not exist and the tenant has no capacity for
+// it.
 struct broker_partitions_query;
 void broker_resolve_new_queue(struct broker_service *service, const struct broker_name *name,
                               struct broker_partitions_query *query);

@@ -37,7 +37,7 @@ struct region_reading {
     struct broker_region_watch *watch;  // NULL: it has ended
 };
 
-// `space` is NULL if it does not exist.
+// `space` is NULL if the namespace does not exist.
 static void region_set(struct broker_region_watch *watch, const struct broker_namespace *space) {
     struct broker_region *region = &watch->region;
     *region = (struct broker_region){.is_known = true};
@@ -104,7 +104,7 @@ void broker_region_watch_end(struct broker_region_watch *watch) {
 
 // ASKING ABOUT ONE TOPIC
 
-// May outlast its question, since neither of its reads can be abandoned.
+// May outlast its request, since neither of its reads can be abandoned.
 struct topic_reading {
     struct broker_service *service;
     struct broker_region_ask *ask;  // NULL: it has been answered

@@ -15,9 +15,10 @@ struct broker_region {
     struct broker_sharing sharing;
 };
 
-// Zeroed at first but for `changed`.
+// Zero-initialized, except for `changed`.
 struct broker_region_watch {
-    // `region` is known now, or may have changed. It must not start or end a watch. May be NULL.
+    // Called when `region` has become known, or may have changed. It must not start or end a watch.
+    // May be NULL.
     void (*changed)(struct broker_region_watch *watch);
     struct broker_region region;
 
@@ -35,7 +36,7 @@ void broker_region_watch_refresh(struct broker_region_watch *watch);
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
 // Asks whether a topic is replicated, by its namespace or by its own policy, without loading it.
-// While the metadata service is away, the policies that were read last count.
+// While the metadata service is unreachable, the policies that were read last count.
 struct broker_region_ask {
     struct broker_name topic;  // borrowed until `done`
     // Runs in a later turn, within a second. After an error nothing is known.

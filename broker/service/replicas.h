@@ -9,7 +9,7 @@
 struct broker_service;
 struct service_producer;
 
-// By the last known registrations.
+// Returns the number of writable bookies, by the last known registrations.
 size_t broker_service_writable_bookies(const struct broker_service *service);
 
 // Returns false if there are fewer than `count` writable bookies that the topic may use, by its

@@ -24,7 +24,8 @@ struct client;
 // NAMES
 
 // Completes a name as clients give it ("t", "tenant/namespace/t") in `full`, from which `name`
-// borrows. RT_ETOOBIG: it is too long. RT_EINVAL: it is invalid. `why` is a static text.
+// borrows. Fails with RT_ETOOBIG if it is too long, and with RT_EINVAL if it is invalid. `why` is a
+// static text.
 rt_err broker_resolve_name(struct rt_bytes given, struct rt_buf *full, struct broker_name *name,
                            const char **why);
 // Appends the full name of a partition of `topic`; with -1, that of the topic itself.
@@ -36,8 +37,9 @@ struct broker_partitions_query {
     // A missing topic is created if its namespace permits that: a partitioned one here, any other
     // by its first producer or consumer.
     bool creates;
-    // RT_ENOTFOUND: the topic does not exist and will not be created. RT_ETOOBIG: new topics of the
-    // namespace would have more partitions than the broker permits. Any other error: not known.
+    // Gets RT_ENOTFOUND if the topic does not exist and will not be created, and RT_ETOOBIG if new
+    // topics of the namespace would have more partitions than the broker permits. After any other
+    // error nothing is known.
     void (*done)(struct broker_partitions_query *query, rt_err err);
     uint32_t partitions;  // result; 0: the topic is not partitioned
     const char *why;      // result after an error: a static text for the client
@@ -80,8 +82,8 @@ struct broker_owner_query {
     // The client cannot follow a redirect. The broker does that for it, with its own credentials,
     // so the answer is never BROKER_LOCATION_ASK_THERE.
     bool follows;
-    // RT_ECANCELED: the broker is stopping. RT_EREFUSED: isolation policies permit no broker that
-    // runs. Any other error: not known.
+    // Gets RT_ECANCELED if the broker is stopping, and RT_EREFUSED if isolation policies permit no
+    // running broker. After any other error nothing is known.
     void (*done)(struct broker_owner_query *query, rt_err err);
     struct broker_location location;  // result
     uint32_t bundle_end;              // result: the upper boundary of its bundle; 0: not known
@@ -93,10 +95,11 @@ struct broker_owner_query {
 // `name` is a partition, or a topic that is not partitioned.
 void broker_resolve_owner(struct broker_service *service, const struct broker_name *name,
                           struct broker_owner_query *query);
-// A short cut that allocates nothing: true if this loop knows that this broker owns the topic.
-// False says nothing.
+// A shortcut that allocates nothing: returns true if this loop knows that this broker owns the
+// topic. False proves nothing.
 bool broker_resolve_is_here(const struct broker_service *service, const struct broker_name *name);
-// Whether each broker serves this topic itself, whichever owns its bundle: that of a health check.
+// Whether this is the topic of a health check, which each broker serves itself, whichever owns its
+// bundle.
 bool broker_resolve_is_everywhere(const struct broker_name *name);
 // The location of this broker for a query's `listener` and `network`. Texts may be in `arena`.
 struct broker_location broker_resolve_here(const struct broker_service *service,
@@ -149,7 +152,7 @@ void broker_resolve_list_end(struct broker_list_query *query);
 // Follows the persistent topics of a namespace. All watches of a namespace share one list, which is
 // read again a little after each change, and every second while that fails.
 struct broker_list_watch {
-    // The list was read again; it may be the same. Called in a later turn.
+    // Called in a later turn when the list was read again; it may be unchanged.
     void (*changed)(struct broker_list_watch *watch);
     struct broker_topic_list *list;  // private from here
     struct rt_list link;

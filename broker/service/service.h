@@ -76,15 +76,15 @@ struct broker_service {
 // Returns the service on whose loop this topic lives if this broker owns it. Any loop.
 struct broker_service *broker_service_of_topic(const struct broker_service *service,
                                                const struct broker_name *name);
-// The same for the non-persistent topics of "tenant/namespace".
+// Like broker_service_of_topic, for the non-persistent topics of "tenant/namespace".
 struct broker_service *broker_service_of_namespace(const struct broker_service *service,
                                                    struct rt_bytes space);
 // Returns NULL if this broker has no such listener, or does not listen yet.
 const struct broker_address *broker_service_address(const struct broker_service *service,
                                                     const char *listener);
 const char *broker_service_cluster(const struct broker_service *service);
-// The limit of Pulsar's protocol and of handles, and the higher one for a listener that has a limit
-// of its own and publishes on the topic's broker.
+// These return the message size limit of Pulsar's protocol and of handles, and the higher limit for
+// a listener that has its own and publishes on the topic's broker.
 size_t broker_service_message_size_max(const struct broker_service *service);
 size_t broker_service_entry_size_max(const struct broker_service *service);
 // Whether the broker has begun to close the topics of this loop.
@@ -109,16 +109,16 @@ struct broker_service_hook {
 void broker_service_hook_add(struct broker_service *service, struct broker_service_hook *hook);
 void broker_service_hook_remove(struct broker_service_hook *hook);  // also after `close`
 
-// DEADLINES. Operations on the metadata service wait for as long as it is away, and clients must
-// not. A deadline checks the session every 5 seconds and expires if it is not connected.
+// DEADLINES. Operations on the metadata service wait for as long as it is unreachable, and clients
+// must not. A deadline checks the session every 5 seconds and expires if it is not connected.
 
 enum { BROKER_METADATA_CHECK_MS = 5000 };
 extern const char broker_no_metadata[];  // the text for clients, which may try again
 bool broker_service_lacks_metadata(const struct broker_service *service);
 
 struct broker_deadline;
-// RT_EUNREACHABLE: the metadata service cannot be reached. RT_ETIMEDOUT: `limit_ms` has passed.
-// Called at most once; it may free the deadline.
+// Gets RT_EUNREACHABLE if the metadata service cannot be reached, and RT_ETIMEDOUT if `limit_ms`
+// has passed. Called at most once; it may free the deadline.
 typedef void broker_deadline_fn(struct broker_deadline *deadline, rt_err err);
 struct broker_deadline {  // private
     struct rt_timer timer;

@@ -2,7 +2,7 @@
 
 #include "broker/service/manage/table_edits.h"
 
-// Each call of a group asks, so {"ms":N} is read without a parser.
+// Reads {"ms":N} without a JSON parser, since this runs for each call of a group.
 uint64_t broker_space_end_ms(const struct broker_service *service, const char *space) {
     const struct broker_entry *entry;
     uint64_t ms = 0;

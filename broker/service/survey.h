@@ -21,14 +21,15 @@ struct broker_topic_record {
 };
 
 struct broker_record_watch {
-    // Called once in a later turn. RT_ENOTFOUND: the topic does not exist, or is being deleted.
+    // Called once in a later turn, with RT_ENOTFOUND if the topic does not exist, or is being
+    // deleted.
     void (*read)(struct broker_record_watch *watch, rt_err err,
                  const struct broker_topic_record *record);
     // Called at most once after a successful `read`: the record may have changed. May be NULL.
     void (*changed)(struct broker_record_watch *watch);
     bool awaits_space;  // `read` succeeds only when broker_survey_space_properties() knows them
     // The topic matters only if a consumer has subscribed to all its partitions in this cluster.
-    // Then RT_ENOTFOUND needs no answer of a shared configuration store.
+    // Then RT_ENOTFOUND does not wait for a shared configuration store.
     bool only_if_subscribed;
     struct record_reader *reader;  // private
 };
@@ -68,11 +69,11 @@ void broker_survey_defaults(struct broker_service *service, const struct broker_
                             struct broker_defaults_query *query);
 
 // Returns the properties of a topic's namespace as this loop has read them last, valid during this
-// turn. NULL: it has none, or neither such a query nor a record watch has read it.
+// turn. NULL if it has none, or neither broker_survey_defaults nor a record watch has read it.
 json_t *broker_survey_space_properties(const struct broker_service *service,
                                        const struct broker_name *name);
-// Whether that namespace is known not to exist, when a watch with `awaits_space` has found no
-// topic.
+// Whether the topic's namespace is known not to exist, after a watch with `awaits_space` has found
+// no topic.
 bool broker_survey_lacks_space(const struct broker_service *service,
                                const struct broker_name *name);
 
@@ -118,7 +119,8 @@ struct broker_cluster_member {
 
 struct broker_members_query {
     const char *listener;  // static
-    // `members` ascend by their numbers. None: the broker is stopping, or does not know them.
+    // `members` ascend by their numbers. There are none if the broker is stopping, or does not know
+    // them.
     void (*done)(struct broker_members_query *query, const struct broker_cluster_member *members,
                  size_t count);
 };

@@ -9,7 +9,7 @@
 #include "broker/service/survey.h"
 #include "runtime/hash.h"
 
-// Part of the listener's own struct.
+// Embedded in the listener's own struct.
 struct broker_cached_topic {
     struct broker_record_watch watch;  // the listener sets `read`, and starts it
     struct rt_list link;               // the listener's until the topic is added
@@ -28,7 +28,7 @@ struct broker_topic_cache {
 
 void broker_topic_cache_open(struct broker_topic_cache *cache, struct broker_service *service,
                              void (*release)(struct broker_cached_topic *topic));
-// Releases its topics, and from now on each one that is added.
+// Releases the cache's topics, and from now on each one that is added.
 void broker_topic_cache_close(struct broker_topic_cache *cache);
 
 void broker_cached_topic_init(struct broker_cached_topic *topic, struct broker_topic_cache *cache);
@@ -45,7 +45,7 @@ void broker_topic_cache_forget(struct broker_topic_cache *cache, struct rt_bytes
 enum { BROKER_RECORD_ID_SIZE = 16 };
 void broker_topic_record_id(const struct broker_topic_record *record,
                             uint8_t id[BROKER_RECORD_ID_SIZE]);
-// In names of its staging topics.
+// Returns the tag of a topic that is used in the names of its staging topics.
 uint64_t broker_record_tag(const uint8_t id[BROKER_RECORD_ID_SIZE]);
 // Returns the properties of a new topic that is read by offset: a nonce with this prefix.
 json_t *broker_topic_nonce_new(const struct broker_service *service, const char *prefix);

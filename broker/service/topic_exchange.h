@@ -39,15 +39,16 @@ struct broker_topic_exchange {
     struct broker_operator_door door;  // only names it; no request of an operator is run
     // Returns false if it is known that the exchange has no binding. Nothing is under way then.
     bool (*may_route)(struct broker_topic_exchange *exchange, struct rt_bytes space);
-    // Whether a patient message would go to a queue for which too many wait already. Only the name
-    // and the properties are read.
+    // Whether a message with `is_patient` would go to a queue for which too many messages wait
+    // already. Only the name and the properties are read.
     bool (*is_congested)(struct broker_topic_exchange *exchange, struct rt_bytes space,
                          const struct broker_exchange_message *message);
-    // After `may_route`. The messages of a namespace are first sent in the order of these calls.
+    // Called after `may_route`. The first attempts for the messages of a namespace are made in the
+    // order of these calls.
     void (*publish)(struct broker_topic_exchange *exchange, struct rt_bytes space,
                     const struct broker_exchange_message *message,
                     struct broker_exchange_call *call);
-    // Of a call that is under way. `done` is not called, and no further attempt is made.
+    // Abandons a call that is under way. `done` is not called, and no further attempt is made.
     void (*abandon)(struct broker_exchange_call *call);
 };
 

@@ -69,7 +69,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (self->is_closed || (!is_new && (err || !record_parse(self, op->data))))
         return reservation_end(self);
     struct rt_machine *machine = rt_loop_machine(self->service->loop);
-    // A restore sets the record back while clients keep their numbers. The clock goes on.
+    // Numbers start at the clock's time at least, since a restore sets the record back while
+    // clients keep their numbers.
     int64_t now_us = (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_US);
     if (self->wanted < now_us) self->wanted = now_us;
     rt_machine_entropy(machine, &word, sizeof(word));

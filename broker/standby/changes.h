@@ -39,7 +39,8 @@ void standby_node_write(struct rt_buf *out, struct rt_bytes path, struct rt_byte
                         const struct proto_zk_stat *stat, const struct proto_zk_acls *acl);
 void standby_gone_write(struct rt_buf *out, struct rt_bytes path);
 void standby_end_write(struct rt_buf *out, struct ledger_cut_end end, bool is_closed);
-// Borrows from the bytes, and from the arena. False: nothing is left, or the reader has failed.
+// Reads a change, which borrows from the bytes and the arena. Returns false if nothing is left, or
+// the reader has failed.
 bool standby_change_read(struct rt_reader *r, struct rt_arena *arena,
                          struct standby_change *change);
 

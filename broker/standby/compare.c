@@ -5,7 +5,7 @@
 #include "broker/standby/follower.h"
 #include "broker/storage/log/origin.h"
 
-// After so many parts of the journal, a cut repeats the ends of all open ledgers.
+// After this many parts of the journal, a cut repeats the ends of all open ledgers.
 enum { JOURNAL_PARTS_MAX = 100 };
 
 const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
@@ -82,7 +82,8 @@ static bool is_same_node(const struct backup_node *local, const struct backup_re
            rt_bytes_equal(rt_buf_bytes(&local->data), node->data);
 }
 
-// The nodes of the survey that a whole cut names leave the list of its changes.
+// Compares a node of the cut. Nodes that a whole cut names are removed from the changes of the
+// tree, the standby's own metadata.
 static rt_err node_compare(struct standby_follower *self, const struct standby_change *change,
                            struct rt_arena *arena) {
     const struct backup_record *node = &change->node;
@@ -136,7 +137,8 @@ static rt_err conflict(struct standby_follower *self, int64_t id, const char *ho
                       id, how);
 }
 
-// A former primary has written the ledger beyond the fork. All entries up to there were confirmed.
+// Shortens a ledger that a former primary has written beyond the fork. All entries up to the fork
+// were confirmed.
 static rt_err ledger_shorten(struct standby_follower *self, struct standby_copy *copy,
                              struct ledger_cut_end end, struct rt_arena *arena) {
     const struct backup_node *node =
@@ -218,8 +220,9 @@ static rt_err change_compare(struct standby_follower *self, const struct standby
     return RT_OK;
 }
 
-// The ends come first, so the cut's own changes replace them. A writer replaces a lost bookie also
-// while it is idle, so each open copy gets one again.
+// Writes the ends of all open ledgers again. They come first, so the cut's own changes replace
+// them. Each open copy also gets a writer again, since a writer replaces a lost bookie even while
+// it is idle.
 static void ends_restate(struct standby_follower *self) {
     for (struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
         if (!copy->is_in_complete_cut || copy->is_closed) continue;

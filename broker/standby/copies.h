@@ -13,7 +13,8 @@ struct standby_copy {
     UT_hash_handle hh;
     struct ledger_cut_end written;  // the last add that has completed; of a closed ledger, its end
     struct ledger_cut_end target;
-    // The end at the last complete cut, if the ledger was open in it. A promotion closes it there.
+    // The end at the last complete cut, if the ledger was open in it. A promotion closes the ledger
+    // there.
     struct ledger_cut_end complete;
     bool is_in_complete_cut;
     bool is_closed;
@@ -31,7 +32,7 @@ enum { STANDBY_WORKERS = 4 };
 struct standby_copies {
     // Set by the owner, who zeroes all others and calls standby_copies_init.
     struct standby_pair *pair;
-    // After an error the work that is left has been forgotten, and `why` has the reason.
+    // After an error the remaining work is dropped, and `why` has the reason.
     void (*done)(struct standby_copies *copies, rt_err err);
     // ----
     struct standby_copy *table;
@@ -52,7 +53,8 @@ void standby_copies_fini(struct standby_copies *self);  // while no `done` is du
 struct standby_copy *standby_copy_find(const struct standby_copies *self, int64_t id);
 struct standby_copy *standby_copy_add(struct standby_copies *self, int64_t id);
 void standby_copy_remove(struct standby_copies *self, struct standby_copy *copy);
-// What a copy has in common with its original, and with no other ledger of that id.
+// Returns a hash of what a copy has in common with its original, and with no other ledger of that
+// id.
 uint64_t standby_identity_of(const struct proto_ledger_metadata *metadata);
 
 // Adds the ledger to the next run, with its `target` and `closes`. It is closed only once `written`

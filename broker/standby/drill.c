@@ -130,7 +130,7 @@ static json_t *runs_describe(const struct standby_pair *pair) {
     return value;
 }
 
-// NULL: a backup may begin.
+// Returns why no backup may begin, or NULL.
 static const char *hindrance_of(const struct standby_pair *pair) {
     if (pair->role.state == STANDBY_FENCED)
         return "a fenced cluster has no cut; `geminga region export` saves what only it has";

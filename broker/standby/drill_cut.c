@@ -47,7 +47,8 @@ static rt_err parts_take(struct derivation *self, int64_t first, int64_t next, b
     return err;
 }
 
-// A copy that is not in the cut is from the next one. The plan reports damaged metadata.
+// A copy that is not in the cut is from the next cut. Damaged metadata are left for the backup's
+// plan to report.
 static void ledger_settle(struct derivation *self, struct backup_node *node, int64_t id) {
     const struct standby_copy *copy = standby_copy_find(&self->ends, id);
     struct proto_ledger_metadata metadata;

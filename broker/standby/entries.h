@@ -16,8 +16,8 @@
 
 enum { STANDBY_BATCH_BYTES = 4 << 20, STANDBY_BATCH_RANGES = 512 };
 
-// Answers a request for entries of the last cut of the series. `r` stands behind the number of the
-// cut. The series is used only during this call.
+// Answers a request for entries of the last cut of the series. `r` is positioned after the number
+// of the cut. The series is used only during this call.
 void standby_entries_answer(struct standby_pair *pair, const struct standby_series *series,
                             struct rt_http_request *request, struct rt_reader r);
 

@@ -34,7 +34,7 @@ struct survey {
     json_t *logs, *lost, *lacking, *changed;
 };
 
-// `problem` NULL: `answer` is sent, and released.
+// Ends the request. If `problem` is NULL, `answer` is sent, and released.
 static void survey_end(struct survey *self, int status, const char *problem, json_t *answer) {
     struct standby_pair *pair = self->pair;
     struct rt_buf text = {0};
@@ -101,7 +101,8 @@ static json_t *fronts_find(const struct backup_tree *tree) {
     return fronts;
 }
 
-// Negative: the topic has no ledger, or its record is damaged.
+// Returns the id of the topic's newest ledger, or a negative number if it has none or its record is
+// damaged.
 static int64_t newest_ledger(const struct backup_node *node, struct rt_arena *arena) {
     struct broker_log_record record;
     if (broker_record_decode(rt_buf_bytes(&node->data), arena, &record)) return -1;
@@ -110,7 +111,8 @@ static int64_t newest_ledger(const struct backup_node *node, struct rt_arena *ar
     return directory->count ? directory->pages[directory->count - 1].last_ledger : -1;
 }
 
-// An open transaction keeps its ledgers on the bookies, so none has begun before the front.
+// The front is a topic's oldest ledger on the bookies. An open transaction keeps its ledgers there,
+// so none has begun before the front.
 void standby_fork_fronts_write(const struct backup_tree *tree, struct rt_buf *out) {
     json_t *fronts = fronts_find(tree);
     struct rt_arena arena = {0};
@@ -158,7 +160,8 @@ static bool is_on_bookies(struct survey *self, int64_t id) {
     return node && node->exists;
 }
 
-// The partner has handed over to this cluster, and was then promoted at that same cut.
+// Returns whether the partner has handed over to this cluster, and was then promoted at that same
+// cut.
 static bool is_fork_at_takeover(const struct survey *self) {
     return self->promoted.handover_cut == self->promoted.complete.number;
 }
@@ -193,7 +196,8 @@ static bool has_tail(const json_t *ledgers) {
     return false;
 }
 
-// Drops the managed ledgers without a tail, and notes in the others whether the front is gone.
+// Drops the managed ledgers without a tail, and notes in the others whether their front (oldest
+// ledger at the cut) is gone.
 static void logs_finish(struct survey *self) {
     const char *name;
     json_t *ledgers;

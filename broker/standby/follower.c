@@ -5,8 +5,8 @@
 
 enum { PAGE_BYTES_MAX = 16 << 20 };
 
-// ONE CUT. An error of the link or of a copy loses no work, so the next cut is asked for. After
-// other errors the follower ends, and the next one begins with a survey.
+// ONE CUT. An error of the link or of a copy loses no work, so the next cut is requested. After
+// other errors the follower ends, and the next one begins by reading this cluster's metadata.
 
 static void cut_ask(struct standby_follower *self);
 
@@ -27,7 +27,8 @@ static void cut_committed(struct standby_follower *self) {
     standby_apply(self, cut_applied);
 }
 
-// A promotion that has begun meanwhile has told the operator the time of the cut before.
+// Commits the cut, unless a promotion has begun meanwhile: that has told the operator the time of
+// the previous cut.
 static void cut_commit(struct standby_follower *self) {
     struct standby_role *role = &self->pair->role;
     if (role->state != STANDBY_FOLLOWING)
@@ -50,8 +51,8 @@ static void entries_copy(struct standby_follower *self) {
     standby_copies_run(&self->copies, self->head.cut.number);
 }
 
-// A primary that has lost this cut could have other entries at the same ids, and is refused once
-// the number is stored.
+// The cut's number is stored before entries are copied. A primary that has lost this cut could have
+// other entries at the same ids, and is refused from then on.
 static void cut_compare(struct standby_follower *self) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->fetched));
     standby_head_read(&r, &(struct standby_head){.age_ms = 0});

@@ -28,8 +28,8 @@ struct standby_follower {
     bool restates_ends;     // `changes` has every open ledger, so earlier parts can go
     bool has_committed;     // a cut, since this follower began
     int64_t stale_parts;    // the parts of the journal before this one have been deleted
-    // For nodes that are not the primary's: that of the topics' root, since the journal has
-    // secrets.
+    // The ACL for nodes that are not the primary's. It is that of the topics' root, since the
+    // journal has secrets.
     struct proto_zk_acls acl;
     struct rt_arena acl_arena;
     int64_t next_ledger;  // takeover.c
@@ -65,18 +65,20 @@ void standby_follower_store(struct standby_follower *self, standby_step *next); 
 rt_err standby_survey_note(
     struct standby_follower *self);  // brings the table of ledgers up to date
 // Turns the fetched changes into `changes`, and queues the ledgers that lack something. A whole cut
-// needs a survey. RT_ECORRUPT; RT_EEXIST: the cut cannot follow this cluster's ledgers.
+// needs a standby_survey first. Fails with RT_ECORRUPT, or with RT_EEXIST if the cut cannot follow
+// this cluster's ledgers.
 rt_err standby_compare(struct standby_follower *self, struct rt_reader r);
 const char *standby_ledger_path(const struct standby_follower *self, int64_t id,
                                 struct rt_arena *arena);
 
-// journal.c
-// Appends the parts from `first` up to, and without, `next`. RT_ECORRUPT: one is missing.
+// journal.c Appends the parts from `first` up to but not including `next`. Fails with RT_ECORRUPT
+// if one is missing.
 rt_err standby_journal_parts(const struct backup_tree *tree, int64_t first, int64_t next,
                              struct rt_buf *out, struct rt_why *why);
-// From a survey: notes the ends of the complete cut, and puts its last changes into `changes`.
+// Loads the journal after a standby_survey: notes the ends of the complete cut, and puts its last
+// changes into `changes`.
 rt_err standby_journal_load(struct standby_follower *self);
-// Stores `changes` behind the journal, and then calls `next`, which commits.
+// Appends `changes` to the journal, and then calls `next`, which commits.
 void standby_journal_write(struct standby_follower *self, standby_step *next);
 void standby_journal_extend(struct standby_follower *self);  // in the role, by what was written
 void standby_apply(struct standby_follower *self, standby_step *next);  // `changes`

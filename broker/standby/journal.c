@@ -54,7 +54,7 @@ static void batch_put(struct standby_follower *self) {
     meta_client_put_nodes(self->pair->access.meta, &self->put, batch, count, on_put);
 }
 
-// The bytes last until `next`.
+// `changes` must stay valid until `next`.
 static void nodes_put(struct standby_follower *self, struct rt_bytes changes, standby_step *next) {
     struct rt_reader r = rt_reader_over(changes);
     struct standby_change change;

@@ -128,7 +128,7 @@ static void role_read(struct standby_pair *pair) {
                        &self->arena, &self->role_watch, on_role);
 }
 
-// The root of topics is read first, since a seed copies it after the role was stored.
+// The root of topics is read before the role, since a seed copies it after the role was stored.
 static void on_cluster(struct meta_record_op *op, rt_err err) {
     struct standby_pair *pair = pair_of(op);
     err = result_of(pair, err);

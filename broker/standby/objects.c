@@ -11,7 +11,7 @@
 enum { MARKS_MAX = 100000, MARK_STALE_S = 24 * 3600, TIMEOUT_MS = 2000 };
 
 // An intent ends only when one pass has deleted all its objects, and each pass asks for all of
-// them. So the objects that were deleted last stay permitted.
+// them. So the SPENT_MAX objects that were deleted last stay permitted.
 enum { SPENT_MAX = 10000 };
 
 struct mark {
@@ -89,8 +89,8 @@ static rt_err verdict_make(struct guard *self, uint64_t id, const struct standby
     return RT_EBUSY;
 }
 
-// READING THE ROLE. One read answers all questions that were asked before it began. A pairing that
-// begins after it has no cut from before the questions.
+// READING THE ROLE. One read answers all requests that were made before it began. A pairing that
+// begins after the read has no cut from before those requests.
 
 static void on_role(struct meta_record_op *op, rt_err err) {
     struct guard *self = rt_container_of(op, struct guard, op);

@@ -24,8 +24,8 @@ static bool wants_worker(const struct standby_pair *pair) {
     }
 }
 
-// The store of ledger metadata would carry a request of the worker over to the next session, in
-// which another broker may lead.
+// Also suspends the store of ledger metadata, which would carry a request of the worker over to the
+// next session, in which another broker may lead.
 static void worker_cancel(struct standby_pair *pair) {
     if (!pair->worker || pair->is_worker_ending) return;
     pair->is_worker_ending = true;
@@ -190,8 +190,8 @@ rt_err standby_pair_open_now(struct rt_loop *loop, const struct standby_pair_opt
     return RT_OK;
 }
 
-// The end of the session ends its requests, also while the metadata service is away. Operations of
-// meta/client/records.h outlast it, so their owners must cancel them.
+// Ending the session ends its requests, even while the metadata service is unreachable. Operations
+// of meta/client/records.h outlast it, so their owners must cancel them.
 void standby_pair_close(struct standby_pair *pair, struct rt_task *closed) {
     pair->closed = closed;
     rt_timer_cancel(&pair->tick);

@@ -22,7 +22,7 @@ enum {
 };
 
 struct standby_pair_owner {
-    // One of the answers below may have changed.
+    // Called when the result of one of the functions below may have changed.
     void (*changed)(struct standby_pair_owner *owner);
 };
 
@@ -49,8 +49,8 @@ void standby_pair_close(struct standby_pair *pair, struct rt_task *closed);
 
 // Whether the broker may begin, or go on, to serve clients.
 bool standby_pair_may_serve(const struct standby_pair *pair);
-// The reason why it may not, as one word: "standby", "fenced", "waiting" for the partner, and so
-// on. NULL: it may, or the role or the partner's first answer is not known yet.
+// Returns why the broker may not serve, as one word: "standby", "fenced", "waiting" for the
+// partner, and so on. NULL if it may, or the role or the partner's first reply is not known yet.
 const char *standby_pair_hindrance(const struct standby_pair *pair);
 
 enum standby_activity { STANDBY_IDLE, STANDBY_CHANGING, STANDBY_SERVING };

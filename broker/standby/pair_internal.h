@@ -16,8 +16,8 @@ struct standby_greeting {
     struct rt_why problem;
 };
 
-// A request to the partner. `done` runs once, in a later turn, after the greeting of the answer has
-// been heard. RT_EAGAIN: ask again.
+// A request to the partner. `done` runs once, in a later turn, after the greeting of the reply has
+// been handled. RT_EAGAIN means that the caller should retry.
 struct standby_call {
     void (*done)(struct standby_call *call, rt_err err);
     bool is_nested;  // a call of the partner waits for this one, which therefore gives up first
@@ -35,8 +35,8 @@ struct standby_call {
     char url[STANDBY_URL_SIZE];
 };
 
-// Is told when the role is stored. After an error the leader's work ends, and the role is read
-// again.
+// A callback for when the role is stored. After an error the leader's work ends, and the role is
+// read again.
 struct standby_store {
     void (*done)(struct standby_store *store, rt_err err);
     struct rt_list link;  // private
@@ -46,7 +46,7 @@ struct standby_store {
 // canceled; then it calls standby_worker_ended.
 struct standby_worker {
     void (*cancel)(struct standby_worker *worker);
-    // For a request of the partner; NULL: the worker takes none.
+    // Handles a request of the partner. NULL if the worker takes none.
     void (*answer)(struct standby_worker *worker, struct rt_http_request *request,
                    const char *route, const struct standby_greeting *partner);
 };
@@ -156,7 +156,7 @@ void standby_role_adopt(struct standby_pair *pair, const struct standby_role *ro
 void standby_role_store(struct standby_pair *pair, struct standby_store *store);
 void standby_role_flush(struct standby_pair *pair);
 void standby_resign(struct standby_pair *pair);  // until the role has been read again
-// Logs the text if it is new. "": the work goes well.
+// Sets the problem text, and logs it if it is new. "" means that the work goes well.
 void standby_problem_set(struct standby_pair *pair, const char *text);
 void standby_worker_ended(struct standby_pair *pair, bool has_failed);
 
@@ -166,14 +166,13 @@ void standby_membership_advance(struct standby_pair *pair);
 void standby_membership_reset(struct standby_pair *pair);  // the session has changed
 void standby_membership_fini(struct standby_pair *pair);
 
-// transitions.c: what the partner's greeting and the time do to the role.
+// transitions.c: the changes of the role that the partner's greeting and the passing of time cause.
 bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other);
 void standby_hear(struct standby_pair *pair, const struct standby_greeting *greeting);
 void standby_time_pass(struct standby_pair *pair);
 void standby_promotion_begin(struct standby_pair *pair, int64_t epoch, bool is_forced);
 
-// link.c
-// `url` NULL: the partner's. The body is copied.
+// link.c If `url` is NULL, the partner's is used. The body is copied.
 void standby_call_start(struct standby_pair *pair, struct standby_call *call, const char *url,
                         const char *route, struct rt_bytes body);
 void standby_call_cancel(struct standby_call *call);  // does nothing unless it is under way
@@ -195,8 +194,8 @@ int standby_release_compare(const char *one, const char *other);
 void standby_probe_note(struct standby_pair *pair, struct rt_bytes path, struct rt_bytes data);
 void standby_probe_review(struct standby_pair *pair);
 
-// tail.c: opens the ledger of `pair->probe`. `done` runs once, in a later turn.
-// UNFIT: the standby's metadata lack the ledger, or it is in a tenant's own store.
+// tail.c: opens the ledger of `pair->probe`. `done` runs once, in a later turn. UNFIT means that
+// the standby's metadata lack the ledger, or it is in a tenant's own store.
 enum standby_probe_result { STANDBY_PROBE_UNFIT, STANDBY_PROBE_READ, STANDBY_PROBE_FAILED };
 typedef void standby_probed_fn(struct standby_pair *pair, enum standby_probe_result result,
                                const char *why);

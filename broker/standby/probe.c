@@ -6,7 +6,7 @@
 
 enum { INTERVAL_S = 15, FAILURES_SHOWN = 2 };
 
-// Returns -1 if the record names none.
+// Returns the id of the newest offloaded ledger in a topic's record, or -1 if there is none.
 static int64_t newest_offloaded(struct rt_bytes data) {
     struct rt_arena arena = {0};
     struct broker_log_record record;

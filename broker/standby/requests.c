@@ -125,8 +125,8 @@ static void on_join_greeted(struct standby_call *call, rt_err err) {
     order_store(self);
 }
 
-// The copy needs only the standby's calls. So without this greeting, a primary that cannot call its
-// standby would look sound until its brokers restart, or a switch is due.
+// Greets the standby before accepting it. Copying needs only the standby's calls, so a primary that
+// cannot call its standby would otherwise look sound until its brokers restart, or a switch is due.
 static void join(struct order *self) {
     const char *url = url_of(self, "url");
     if (!url || !join_admit(self)) return;
@@ -247,7 +247,8 @@ static void switch_abort(struct order *self) {
     order_store(self);
 }
 
-// PROMOTING. For a primary that waits for its standby, the order says that the standby is away.
+// PROMOTING. For a primary that waits for its standby, the order means that the standby is
+// unreachable.
 
 static void promotion_decide(struct order *self) {
     struct standby_role *role = &self->pair->role;
@@ -279,7 +280,8 @@ static void on_promotion_greeted(struct standby_call *call, rt_err err) {
     promotion_decide(self);
 }
 
-// The answer may tell of a handover, after which nothing has to jump.
+// Greets the partner first, since its reply may tell of a handover, after which no ids have to
+// jump.
 static void promotion_ask(struct order *self) {
     const struct standby_role *role = &self->pair->role;
     if (role->state != STANDBY_FOLLOWING || !role->complete.number || is_set(self, "force"))

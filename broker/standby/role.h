@@ -52,8 +52,8 @@ struct standby_role {
     int64_t pair;  // random, and the same in both clusters
     int64_t epoch;
     char partner_url[STANDBY_URL_SIZE];  // "": a standby that has no primary yet
-    // The number of the last cut that the primary has offered, or from which the standby has
-    // stored something. A primary with a lower one than its standby has lost its past.
+    // The number of the last cut that the primary has offered, or from which the standby has stored
+    // something. A primary with a lower number than its standby has lost history.
     int64_t last_cut;
     struct standby_cut complete;  // the last cut that the standby has whole
     // ---- Of a primary.
@@ -70,7 +70,7 @@ struct standby_role {
 };
 
 json_t *standby_role_json(const struct standby_role *role);
-// RT_ECORRUPT leaves `role` unchanged.
+// Fails with RT_ECORRUPT, and leaves `role` unchanged, if the value is malformed.
 rt_err standby_role_read(const json_t *value, struct standby_role *role);
 rt_err standby_role_decode(struct rt_bytes bytes, struct standby_role *role);
 

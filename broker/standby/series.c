@@ -147,8 +147,8 @@ static void finish(struct standby_series *series, rt_err err) {
     series->done(series, err);
 }
 
-// STRAYS: open ledgers of this cluster that no loop writes. Only a recovery finds the end of one,
-// and stops a broker that has lost its session. The cut is then taken again.
+// STRAYS: open ledgers of this cluster that no loop writes. Only a recovery finds the end of such a
+// ledger, and it also stops a broker that has lost its session. The cut is then taken again.
 
 struct stray {
     struct ledger_open open;

@@ -43,7 +43,8 @@ struct standby_original {
     struct proto_ledger_metadata metadata;
     struct ledger_cut_end end;
 };
-// RT_ENOTFOUND. RT_ELOCKED: it is one of the `foreign` ones. RT_ECORRUPT: its metadata.
+// Finds a ledger of the last cut. Fails with RT_ENOTFOUND if there is none, RT_ELOCKED if it is one
+// of the `foreign` ones, and RT_ECORRUPT if its metadata are damaged.
 rt_err standby_series_ledger(const struct standby_series *series, int64_t id,
                              struct rt_arena *arena, struct standby_original *original);
 bool standby_series_has_writers(
@@ -51,7 +52,7 @@ bool standby_series_has_writers(
 
 void standby_series_take(struct standby_series *series);    // not while a `done` is due
 void standby_series_cancel(struct standby_series *series);  // a `done` that is due follows
-// Called while no `done` is due.
+// Must not be called while a `done` is due.
 void standby_series_close(struct standby_series *series, struct rt_task *closed);
 void standby_series_fini(struct standby_series *series);  // after the close
 

@@ -214,7 +214,8 @@ static void on_number_stored(struct standby_store *store, rt_err err) {
     offer(self);
 }
 
-// So a cluster that has the number has the cut, too, even if its disks were rolled back.
+// Stores the cut's number after the cut was taken. So a cluster that has the number has the cut,
+// too, even if its disks were rolled back.
 static void number_store(struct source *self) {
     self->pair->role.last_cut++;
     self->waits = AT_STORE;
@@ -298,7 +299,7 @@ static void on_pin_lost(struct backup_pin *pin) {
     if (!self->is_over) fail(self, "the session with the metadata service has expired");
 }
 
-// The leader's record already excludes a second source, so all sources have one name.
+// All sources use one name for the pin, since the leader's record already excludes a second source.
 static void pin_take(struct source *self) {
     struct standby_pair *pair = self->pair;
     self->waits = AT_PIN;

@@ -24,7 +24,8 @@ void standby_drop(struct standby_pair *pair) {
 
 // WHETHER THE BROKER SERVES
 
-// Also while the fenced role cannot be stored.
+// Returns whether the partner has a higher epoch. That holds even while the fenced role cannot be
+// stored.
 static bool is_superseded(const struct standby_pair *pair) {
     return pair->has_partner && pair->partner.role.epoch > pair->stored.epoch &&
            !standby_has_bug(pair, STANDBY_BUG_IGNORES_EPOCH);

@@ -46,8 +46,9 @@ struct reading {
     struct rt_task closing;
 };
 
-// Neither a silent store nor an absent metadata service must delay the close of the pair, or the
-// export of other ledgers. A step may have ended already, so each tick cancels again.
+// Cancels the read at its deadline or at the pair's close. Neither a silent store nor an absent
+// metadata service must delay that close, or the export of other ledgers. A step may have ended
+// already, so each tick cancels again.
 static void poll_fire(struct rt_timer *timer) {
     struct reading *self = rt_container_of(timer, struct reading, poll);
     rt_timer_after(timer, POLL_MS * RT_NS_PER_MS);
@@ -87,7 +88,7 @@ static void storage_close(struct rt_task *task) {
     offload_storage_close(self->context.offload, task);
 }
 
-// `problem` NULL: the body is the answer.
+// Ends the reading. If `problem` is NULL, the body is the reply.
 static void reading_end(struct reading *self, const char *problem) {
     struct standby_pair *pair = self->pair;
     rt_timer_cancel(&self->poll);
@@ -141,8 +142,8 @@ static void reading_fail(struct reading *self, rt_err err) {
     reading_end(self, why.text);
 }
 
-// Entries in front of an error are sent, and the next request meets the error again. In object
-// storage only damage is about one entry.
+// The entries before an error are sent, and the next request meets the error again. In object
+// storage only RT_ECORRUPT concerns a single entry.
 static void entries_end(struct reading *self, rt_err err) {
     const bool is_of_entry =
         err == RT_ECORRUPT || (!self->context.offload && (err == RT_ENOTFOUND || err == RT_EIO));

@@ -11,15 +11,17 @@
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody_record.h"
 
-// A larger record of a topic is compressed.
+// A topic's record that is larger than this is compressed.
 enum { PLAIN_RECORD_BYTES = 512 << 10 };
-// The former primary is assumed to have changed its metadata no more often since the cut.
+// The former primary is assumed to have made at most this many metadata changes a second since the
+// cut.
 enum { ZXIDS_PER_S = 256 };
 // The epoch of an adoption is a time, and the partner's clock may be ahead.
 enum { CLOCKS_APART_MS = 3600000 };
 
-// A partner that has not heard of a handover may have been promoted at the same cut. This promotion
-// must then outdo the partner's jump and adoption.
+// Returns how many promotions this one has to allow for. A partner that has not heard of a handover
+// may have been promoted at the same cut, and this promotion must then exceed its jump and
+// adoption.
 static int promotions_at_cut(const struct standby_role *role) {
     return role->handover_cut == role->complete.number ? 2 : 1;
 }
@@ -32,7 +34,7 @@ static void node_make(struct standby_follower *self, const char *path, struct rt
     standby_node_write(&self->changes, rt_bytes_of(path), data, &stat, old ? old->acl : NULL);
 }
 
-// A copy that is not in the cut is from the next one, which was not completed.
+// A copy that is not in the cut is from the next cut, which was not completed.
 static void ledgers_end(struct standby_follower *self, struct rt_buf *ends,
                         struct rt_arena *arena) {
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
@@ -55,8 +57,9 @@ static void counter_set(struct standby_follower *self, int64_t next, struct rt_a
               counter.creates);
 }
 
-// A primary that was a copy, or in doubt, passes that on. One that had no record at the cut may
-// have claimed a store since, and only an adoption outranks that claim.
+// Takes over the custody of the object store. A primary that was a copy, or in doubt, passes that
+// state on. One that had no record at the cut may have claimed a store since, and only an adoption
+// outranks that claim.
 static void custody_take(struct standby_follower *self) {
     const struct standby_pair *pair = self->pair;
     const struct backup_node *node = backup_tree_find(&self->tree, OFFLOAD_CUSTODY_PATH);

@@ -45,7 +45,8 @@ static bool ships(const struct standby_role *role) {
     return role->state == STANDBY_PRIMARY || role->state == STANDBY_STOPPING;
 }
 
-// No two primaries of a pair have the same epoch, so such a greeting is this cluster's own.
+// No two primaries of a pair have the same epoch, so a primary's greeting with this primary's epoch
+// is this cluster's own.
 bool standby_is_partner(const struct standby_pair *pair, const struct standby_role *other) {
     const struct standby_role *own = &pair->stored;
     return own->state != STANDBY_UNPAIRED && other->pair == own->pair &&

@@ -6,8 +6,9 @@
 
 enum { TAILS_BYTES_MAX = 64 << 20, CLOSING_AT_ONCE = 1000 };
 
-// The newest entries stay in the memory that they were received in. If they could fill it, no
-// producer would be read any more, and so none of them would ever make room for a newer one.
+// Returns the limit of the tail caches. The newest entries stay in the memory that they were
+// received in. If they could fill it, no producer would be read any more, so no newer entry would
+// ever evict them.
 static size_t tails_bytes_max(struct rt_loop *loop) {
     size_t quarter = rt_loop_machine(loop)->budget.limit_bytes / 4;
     return quarter < TAILS_BYTES_MAX ? quarter : TAILS_BYTES_MAX;
@@ -49,7 +50,7 @@ static void source_closed(struct rt_task *task) {
                         storage->shared ? &storage->access_closed : storage->closed);
 }
 
-// Uploads that were canceled still read from bookies.
+// Access to the bookies is closed only now, since canceled uploads still read from them.
 static void offload_closed(struct rt_task *task) {
     struct broker_storage *storage = rt_container_of(task, struct broker_storage, offload_closed);
     rt_task_init(task, source_closed, "broker.backup_source_closed");

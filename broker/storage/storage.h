@@ -20,7 +20,7 @@ struct broker_storage {
     struct rt_task *closed;
 };
 
-// Of `options`, racks_path is set here.
+// Sets racks_path of `options` itself.
 rt_err broker_storage_open(struct broker_storage *storage, struct rt_loop *loop,
                            const struct ledger_access_options *options, struct rt_why *why);
 // The caller has closed all managed ledgers before.

@@ -35,7 +35,8 @@ static void creation_end(struct creation *self, rt_err err) {
     op->done(op, err);
 }
 
-// Returns false after ending the creation.
+// Returns true unless there is an error or the creation is canceled, in which case it ends the
+// creation.
 static bool goes_on(struct creation *self, rt_err err) {
     if (!err && !self->is_canceled) return true;
     creation_end(self, err ? err : RT_ECANCELED);
@@ -46,7 +47,7 @@ static void record_create(struct creation *self);
 
 // THE FOLDER
 
-// RT_EAGAIN: a record has changed since it was read, so the creation begins again.
+// RT_EAGAIN means that a record has changed since it was read, so the creation begins again.
 static void on_changed(struct meta_record_op *step, rt_err err) {
     if (goes_on(creation_of(step), err == RT_EEXIST || err == RT_EAGAIN ? RT_OK : err))
         record_create(creation_of(step));
@@ -65,7 +66,7 @@ static void on_space_checked(struct meta_record_op *step, rt_err err) {
     if (goes_on(creation_of(step), RT_OK)) folder_create(creation_of(step));
 }
 
-// A record that cannot be parsed has no mark.
+// Whether the record is marked as deleted. One that cannot be parsed is not.
 static bool is_marked(struct rt_bytes record) {
     json_t *value = NULL;
     if (rt_json_parse(record, &value, NULL)) return false;
@@ -74,7 +75,8 @@ static bool is_marked(struct rt_bytes record) {
     return is_deleted;
 }
 
-// The copy of a shared store may lag, so the store confirms what was read, unless it is away.
+// Called with the namespace's record. The local copy of a shared store may lag, so the store
+// confirms what was read, unless it is unreachable.
 static void on_space(struct meta_record_op *step, rt_err err) {
     struct creation *self = creation_of(step);
     const bool is_unrecorded = err == RT_ENOTFOUND && self->needs_no_space;

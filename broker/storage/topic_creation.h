@@ -15,8 +15,8 @@
 enum { BROKER_TOPIC_ROOTS = 2 };
 extern const char *const broker_topic_roots[BROKER_TOPIC_ROOTS];
 
-// Like meta_record_create, for ROOT/TENANT/NAMESPACE/DOMAIN/TOPIC. RT_ENOTFOUND: the namespace is
-// deleted, or being deleted. meta_record_cancel ends it.
+// Like meta_record_create, for ROOT/TENANT/NAMESPACE/DOMAIN/TOPIC. Fails with RT_ENOTFOUND if the
+// namespace is deleted, or being deleted. meta_record_cancel ends it.
 void broker_topic_record_create(struct meta_records *records, struct meta_record_op *op,
                                 struct rt_bytes path, struct rt_bytes data,
                                 meta_record_done_fn *done);

@@ -5,8 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-// Unacknowledged messages that each consumer may have although the allowance is used up. So its own
-// acknowledgements always keep it going.
+// Unacknowledged messages that each consumer may have even when the allowance is used up, so that
+// its own acknowledgements always let it continue.
 enum { BROKER_ALLOWANCE_UNACKED_MIN = 10 };
 
 // Unacknowledged entries of a subscription are charged to its tenant's state this many at a time.

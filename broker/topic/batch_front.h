@@ -10,7 +10,7 @@
 void broker_subscription_ack_before(struct broker_subscription *subscription, uint64_t ordinal,
                                     uint32_t first, uint32_t messages);
 
-// Returns the index of the first message that is not acknowledged. NULL: 0.
+// Returns the index of the first message that is not acknowledged; 0 if `batch` is NULL.
 static inline uint32_t broker_batch_acks_first_left(const struct broker_batch_acks *batch) {
     for (uint32_t i = 0; batch && i < batch->word_count; i++) {
         if (batch->words[i]) return 64 * i + (uint32_t)__builtin_ctzll(batch->words[i]);

@@ -109,7 +109,8 @@ static void add_draining(struct list *list, const struct broker_consumer *holder
                   .block = BROKER_BLOCK_DRAINING, .consumer = holder, .count = sent});
 }
 
-// Merged slots wait for every consumer that has entries.
+// Adds a draining reason for every consumer that holds entries, since merged slots wait for all of
+// them.
 static void holders_look(const struct broker_subscription *subscription, struct list *list) {
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =
@@ -246,7 +247,8 @@ static struct broker_blocked_reason lack_of_consumers(
     return why;
 }
 
-// The broker's own consumer reads a compacted ledger, whose messages are in no backlog.
+// Whether the broker's own consumer is stuck at an oversized entry. It may be reading a compacted
+// ledger, whose messages are in no backlog.
 static bool stops_in_compacted(const struct broker_subscription *subscription) {
     rt_list_each (node, &subscription->consumers) {
         const struct broker_consumer *consumer =

@@ -54,7 +54,7 @@ enum broker_block {
         BROKER_BLOCK_COUNT
 };
 const char *broker_block_name(enum broker_block block);
-// What the records behind a mirror wait for.
+// Returns what the records that a mirror has not yet passed are waiting for.
 enum broker_block broker_mirror_block(const struct broker_subscription *mirror);
 
 struct broker_blocked_reason {

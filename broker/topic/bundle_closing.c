@@ -38,8 +38,9 @@ static bool asks_for_owner(const struct broker_topic *topic) {
     return topic->state == BROKER_TOPIC_LOADING && topic->loading && topic->loading->ask.done;
 }
 
-// The same for a topic that waits for its policies: they may be in a system topic of this bundle,
-// which can be read only after another broker has opened it. Then loading the topic fails.
+// Whether the topic waits for its policies, which would never end either: they may be in a system
+// topic of this bundle, which can be read only after another broker has opened it. Then loading the
+// topic fails.
 static bool reads_policies(const struct broker_topic *topic) {
     return topic->state == BROKER_TOPIC_LOADING && topic->loading && topic->loading->reads_policies;
 }
@@ -60,7 +61,8 @@ void broker_topics_evict(struct broker_topics *topics, struct broker_bundle_clos
     one_left(topics, evicting);
 }
 
-// A topic whose log is closing outlives the callbacks of its requests.
+// Ends the requests that wait for topics whose log is closing. Such a topic outlives their
+// callbacks.
 void broker_topics_refuse_waiting(struct broker_topics *topics,
                                   const struct broker_bundle_closing *evicting) {
     for (struct broker_topic *topic = topics->items; topic; topic = topic->hh.next) {

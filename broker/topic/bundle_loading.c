@@ -46,7 +46,7 @@ static void go_on(struct broker_topics *topics) {
     rt_timer_after(timer, PACE_MS * RT_NS_PER_MS);
 }
 
-// All topics of the bundles have been tried.
+// Called when all topics of the bundles have been tried. Retries later if one has failed.
 static void load_end(struct bundle_load *load) {
     struct broker_topics *topics = load->topics;
     if (!load->has_failed || topics->is_closing) return load_free(load);
@@ -88,7 +88,8 @@ static void on_opened(struct broker_wait *wait, rt_err err) {
     rt_free(opening);
     topics->bundle_loads.opening--;
     load->opening--;
-    // RT_ELOCKED: another broker has the bundle by now. RT_ENOTFOUND: the topic was deleted.
+    // Not failures: RT_ELOCKED (another broker has the bundle by now) and RT_ENOTFOUND (the topic
+    // was deleted).
     load->has_failed |= err && err != RT_ELOCKED && err != RT_ENOTFOUND;
     if (!load->opening && load->next == load->op.name_count) load_end(load);
     go_on(topics);

@@ -164,7 +164,8 @@ static uint64_t first_unsettled(const struct broker_chunking *self) {
     return ordinal;
 }
 
-// The other chunks are discarded when the client has acknowledged the first one.
+// Queues the first chunk to be sent without the rest. The other chunks are discarded when the
+// client has acknowledged it.
 static void first_chunk_abandon(struct broker_chunking *self, struct broker_loose_group *group) {
     struct broker_subscription *subscription = self->subscription;
     uint64_t ordinal = group->items[0].ordinal;
@@ -194,7 +195,7 @@ bool broker_chunk_is_spent(const struct broker_subscription *subscription,
     return item && is_spent(self, item);
 }
 
-// The same as copies_discard for messages that have left in another way, such as dead letters.
+// Like copies_discard, for messages that were removed in another way, for example as dead letters.
 static void copies_review(struct broker_chunking *self, const struct broker_loose_group *group) {
     for (uint32_t i = 0; i < group->count; i++) {
         if (is_spent(self, &group->items[i]))
@@ -212,8 +213,9 @@ static bool parts_keep(struct broker_subscription *subscription, struct broker_c
     return false;
 }
 
-// Another cluster sends the rest of a message after an outage of any length, so its messages are
-// never abandoned. The consumer of an ordered subscription has the first chunk already.
+// Abandons or discards the chunks of a group that has stopped growing. Replicated messages are
+// never abandoned, since another cluster sends the rest after an outage of any length. Nor are
+// those of an ordered subscription, whose consumer has the first chunk already.
 static void group_review(struct broker_chunking *self, struct broker_loose_group *group,
                          uint64_t unsettled) {
     const struct broker_topic *topic = self->subscription->topic;

@@ -99,7 +99,7 @@ struct broker_chunking *broker_chunking_of(const struct broker_subscription *sub
 // `discard` acknowledges a loose chunk. It is NULL on a non-persistent topic.
 struct broker_chunking *broker_chunking_get(struct broker_subscription *subscription,
                                             broker_chunk_discard_fn *discard);
-// The consumer has left, and has returned its entries.
+// Called when the consumer has left, and has returned its entries.
 void broker_chunking_depart(struct broker_consumer *consumer);
 
 // Returns true, once, for a chunk that is to be sent without the rest of its message.
@@ -107,8 +107,8 @@ bool broker_chunking_take_abandoned(struct broker_chunking *chunks, uint64_t ord
 // Whether the subscription has acknowledged the first chunk of an incomplete message, or sends it
 // alone.
 bool broker_chunk_is_given_up(const struct broker_subscription *subscription, uint64_t ordinal);
-// Another chunk of the message that begins at `first` is about to be stored. The subscription waits
-// a further hour for it, even if it reads that chunk late.
+// Called when another chunk of the message that begins at `first` is about to be stored. The
+// subscription waits a further hour for the message, even if it reads that chunk late.
 void broker_chunking_prolong(struct broker_subscription *subscription, uint64_t first);
 // Notes a chunk that `consumer` could get now. If that completes a message, returns it: the caller
 // makes all its chunks pending.
@@ -134,13 +134,13 @@ static inline uint64_t broker_chunked_last(const struct broker_chunked_message *
 }
 // Counts the next chunk as sent.
 void broker_chunked_advance(struct broker_chunked_message *message);
-// Drops a hold. The last one frees the message.
+// Drops a reference. Dropping the last one frees the message.
 void broker_chunked_drop(struct broker_chunked_message *message);
 // Whether chunks remain to be sent to the consumer. It gets no other entries until then.
 bool broker_consumer_awaits_chunks(const struct broker_consumer *consumer);
 
-// Non-persistent topics cannot read a chunk again. They remember the consumers of the latest first
-// chunks instead. The second function returns NULL if it knows none.
+// Non-persistent topics cannot read a chunk again, so they remember which consumers got the latest
+// first chunks. broker_chunking_route_find returns NULL if it knows no consumer for the message.
 void broker_chunking_route_add(struct broker_consumer *consumer, const struct broker_chunk *first);
 struct broker_consumer *broker_chunking_route_find(const struct broker_subscription *subscription,
                                                    const struct broker_chunk *chunk);

@@ -23,9 +23,10 @@ static void on_log_deleted(struct managed_op *op, rt_err err) {
     if (err)
         rt_log_warn("broker", "a topic could not be deleted topic=%s err=%s", topic->full,
                     rt_err_name(err));
-    // RT_ELOCKED: another broker has loaded the topic since this one did, which any broker may do
-    // in a namespace that is being deleted. RT_EBUSY: the former owner has created a cursor since.
-    // The caller finds the owner, or loads the topic again.
+    // Two errors become RT_EAGAIN, so that the caller finds the owner or loads the topic again.
+    // RT_ELOCKED means that another broker has loaded the topic since, which any broker may do in a
+    // namespace that is being deleted. RT_EBUSY means that the former owner has created a cursor
+    // since.
     topic->err = err == RT_ELOCKED || err == RT_EBUSY ? RT_EAGAIN : err;
     broker_topic_drop(topic);
 }

@@ -2,7 +2,8 @@
 
 #include <string.h>
 
-// Clients wait at most a minute between their tries.
+// A deleted partition is forgotten after this long without a request. Clients retry at least once a
+// minute.
 enum { QUIET_S = 120 };
 
 struct deleted {

@@ -154,7 +154,8 @@ static void chunk_discard(struct broker_subscription *subscription, uint64_t ord
     broker_place_update(subscription);
 }
 
-// The cursor `__compaction` moves only when its compactor says so.
+// Tracks a chunk that is being sent. Skips `__compaction`, whose cursor moves only when its
+// compactor says so.
 static void chunk_follow(struct broker_subscription *subscription,
                          const struct broker_delivery *delivery) {
     struct broker_chunk chunk;
@@ -220,10 +221,10 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
     consumer->events->deliver(consumer, delivery);
 }
 
-// CHUNKS. A subscription has one read for them at a time, and its messages take turns. Only a full
-// connection and a lack of memory hold a message up that has begun.
+// CHUNKS. A subscription has one chunk read at a time, and its messages take turns. Once a message
+// has begun, only a full connection or a lack of memory holds it up.
 
-// Returns the chunk that is to be sent now, or NULL. Passes chunks that are acknowledged.
+// Returns the chunk that is to be sent now, or NULL. Skips chunks that are acknowledged.
 static struct broker_pending *chunk_next(struct broker_chunked_message *message) {
     const struct broker_consumer *consumer = message->consumer;
     for (; message->sent < message->key.count; broker_chunked_advance(message)) {
@@ -257,7 +258,7 @@ static void chunk_send(struct broker_subscription *subscription,
     message->consumer->events->deliver(message->consumer, &delivery);
 }
 
-// A chunk that is lost for good comes back, so that dispatch reports or skips it.
+// A chunk that is lost for good is queued for redelivery, so that dispatch reports or skips it.
 static void chunks_take(struct broker_subscription *subscription, const struct managed_read *read,
                         rt_err err) {
     if (err && !(err == RT_ENOTFOUND && read->gone)) return broker_topic_retry(subscription->topic);

@@ -9,22 +9,23 @@
 
 enum { BROKER_READ_BYTES_MAX = 1 << 20 };  // of one read of a subscription
 
-// `slot`: of the entry's key, with Key_Shared.
+// `slot` is the slot of the entry's key, with Key_Shared.
 void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_delivery *delivery,
                                uint32_t slot);
 // Goes on with chunked messages that are not completely sent.
 void broker_subscription_send_chunks(struct broker_subscription *subscription);
 // Acknowledges an entry that no consumer is to get.
 void broker_subscription_discard(struct broker_subscription *subscription, uint64_t ordinal);
-// Whether the entry would have to come from storage while three quarters of the tenant's room in
-// memory are used. Nothing is read ahead then.
+// Whether the entry would have to come from storage while three quarters of the tenant's memory
+// budget are used. Nothing is read ahead then.
 bool broker_topic_lacks_memory(const struct broker_topic *topic, uint64_t ordinal);
-// The same, but the readers of a tenant take turns. If it returns true, `run` is called later, and
-// the reader asks with `has_turn` until it has read.
+// Like broker_topic_lacks_memory, but the readers of a tenant take turns. If it returns true, `run`
+// is called later, and the reader passes `has_turn` until it has read.
 bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordinal, bool has_turn,
                                 struct rt_account_wait *wait,
                                 void (*run)(struct rt_account_wait *wait));
-// If it returns true, the dispatch runs again in its turn.
+// Like broker_topic_awaits_memory, for a subscription. If it returns true, dispatch runs again when
+// it has its turn.
 bool broker_subscription_awaits_memory(struct broker_subscription *subscription, uint64_t ordinal);
 // Whether the subscription, its topic or the broker has a limit of the dispatch rate.
 bool broker_subscription_has_rate(const struct broker_subscription *subscription);

@@ -14,7 +14,7 @@ struct broker_topics;
 struct broker_topic;
 
 struct broker_departure_notice {
-    // `urls`: of the new broker; NULL: look the topic up.
+    // `urls` are those of the new broker; if NULL, the client has to look the topic up.
     void (*tell)(struct broker_departure_notice *notice, const struct broker_urls *urls);
     struct rt_list link;  // empty unless it waits; remove it to give up waiting
 };
@@ -22,9 +22,9 @@ struct broker_departure_notice {
 void broker_departures_init(struct broker_topics *topics);
 void broker_departures_close(struct broker_topics *topics);  // tells all that wait
 
-// Topics of this bundle are about to be closed. `urls`: of the new broker, if clients can wait
-// there; NULL: they cannot, or it is not known. If a producer was not told within two seconds, it
-// is told without an address.
+// Called when the topics of this bundle are about to be closed. `urls` are those of the new broker
+// if clients can wait there, and NULL if they cannot or it is not known. A producer that was not
+// told within two seconds is told without an address.
 void broker_departure_begin(struct broker_topics *topics, struct rt_bytes space,
                             const struct broker_range *range, const struct broker_urls *urls);
 // Returns the address for a consumer of the topic; NULL: the client has to look the topic up.
@@ -32,7 +32,7 @@ const struct broker_urls *broker_departure_urls(const struct broker_topic *topic
 // Returns false if the topic does not move to a given broker: the client has to be told at once.
 bool broker_departure_wait(const struct broker_topic *topic,
                            struct broker_departure_notice *notice);
-// The new broker has the bundle, or `urls` is NULL. From any loop.
+// Ends the move: the new broker has the bundle, unless `urls` is NULL. May be called from any loop.
 void broker_departure_end(struct broker_topics *topics, struct rt_bytes space,
                           const struct broker_range *range, const struct broker_urls *urls);
 

@@ -23,7 +23,7 @@ bool broker_property_find(struct broker_properties properties, struct rt_bytes n
 // decoded.
 bool broker_property_next(struct broker_properties *rest, struct proto_pulsar_property *property);
 
-// Takes the bytes of one field of the properties.
+// Decodes one property from the bytes of its field.
 struct proto_pulsar_property broker_property_decode(struct rt_bytes encoded);
 
 // The property in which a replicator names the position of an entry in its source topic.
@@ -34,8 +34,8 @@ struct proto_pulsar_property broker_property_decode(struct rt_bytes encoded);
 
 // Changes to the entry's own metadata. The messages within a batch stay as they are.
 struct broker_entry_edit {
-    // They replace properties of the same name. They stand in front of the other properties,
-    // because a replicator's position has to remain the last one.
+    // Added properties replace those of the same name. They go before the other properties, because
+    // a replicator's position has to remain the last one.
     const struct proto_pulsar_property *added;
     size_t added_count;
     const struct rt_bytes *removed;  // names of properties
@@ -46,11 +46,12 @@ struct broker_entry_edit {
 };
 
 // Appends the changed entry to `out`, with a new checksum. Fields that this broker does not know
-// are kept. RT_EPROTO: the metadata cannot be decoded, and `out` is unchanged.
+// are kept. Fails with RT_EPROTO if the metadata cannot be decoded; `out` is then unchanged.
 rt_err broker_entry_edit(const struct proto_pulsar_entry *entry,
                          const struct broker_entry_edit *edit, struct rt_buf *out);
 
-// The same for the last chunk of a message, which becomes an entry with the payloads of all chunks.
+// Like broker_entry_edit, but turns the last chunk of a message into an entry with the payloads of
+// all chunks.
 rt_err broker_entry_join_chunks(struct proto_pulsar_entry last, struct rt_bytes payloads,
                                 struct rt_buf *out);
 

@@ -73,7 +73,7 @@ static void on_rolled(struct managed_events *events) {
     }
 }
 
-// The source of a shadow topic has changed.
+// Called when the source of a shadow topic has changed.
 static void on_followed(struct managed_events *events) {
     struct broker_topic *topic = rt_container_of(events, struct broker_topic, events);
     if (topic->state != BROKER_TOPIC_READY) return;
@@ -179,7 +179,8 @@ static void on_record_synced(struct meta_record_op *op, rt_err err) {
     log_open(topic);
 }
 
-// The count may include this very topic, if a server that lags has denied its record.
+// If the limit is reached, rereads the record: the count may include this very topic, if a lagging
+// server has reported its record as missing.
 static void on_claimed(void *owner, rt_err err, const char *why) {
     struct broker_topic *topic = owner;
     struct rt_buf path = {0};
@@ -263,8 +264,9 @@ static void log_open_or_count(struct broker_topic *topic) {
 // brokers copy the ledgers of the source into the record of a shadow topic's partition, but only
 // the record of the partitioned topic names the source.
 
-// While a shared configuration store is away, another cluster may give the name to a partitioned
-// topic. That would hide the messages of a new topic from its consumers.
+// Forbids creating the topic while a shared configuration store is unreachable. Another cluster may
+// meanwhile give the name to a partitioned topic, which would hide the new topic's messages from
+// its consumers.
 static void creation_check_name(struct broker_topic *topic) {
     if (!topic->creates || !topic->name.is_persistent || broker_topic_is_internal(&topic->name))
         return;
@@ -300,8 +302,8 @@ static void on_whole(struct meta_record_op *op, rt_err err) {
     log_open_or_count(topic);
 }
 
-// A server that lags may lack the record of a new topic. The partition would then run without its
-// properties, which can have a longer retention than the default.
+// Rereads a missing record, since a lagging server may lack that of a new topic. The partition
+// would then run without its properties, which can have a longer retention than the default.
 static void on_whole_read(struct meta_record_op *op, rt_err err) {
     struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
     struct rt_buf path = {0};
@@ -348,8 +350,9 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
     rt_buf_fini(&path);
 }
 
-// A namespace that is being deleted has no owners. Any other load would take the topic away from
-// the deletion, and create records behind it.
+// Whether the namespace's deletion needs this topic loaded. A namespace that is being deleted has
+// no owners, so any other load would take the topic away from the deletion, and create records that
+// it has already passed.
 static bool is_needed_by_deletion(const struct broker_topic *topic) {
     rt_list_each (node, &topic->waiting) {
         if (rt_container_of(node, struct broker_wait, link)->deletes) return true;
@@ -366,7 +369,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
                           err == RT_ENOTFOUND ? "Namespace not found" : "metadata failed");
         return loaded(topic);
     }
-    // The bundle waits for this topic, and the policies may wait for the bundle.
+    // Avoids a deadlock: the bundle waits for this topic, and the policies may wait for the bundle.
     if (topic->is_evicted) return not_served(topic);
     if (space->is_deleted && !is_needed_by_deletion(topic)) {
         broker_topic_fail(topic, RT_ELOCKED, "The namespace is being deleted");

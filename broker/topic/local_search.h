@@ -1,4 +1,4 @@
-// The search for old entries that regular checks use (search.c). Loop: the topic's.
+// The search for old entries that periodic checks use (search.c). Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_LOCAL_SEARCH_H
 #define GEMINGA_BROKER_TOPIC_LOCAL_SEARCH_H
 

@@ -88,15 +88,17 @@ struct ledger_recipe broker_topic_ledger_recipe(const struct broker_topic *topic
     return recipe;
 }
 
-// Returns whether it has lowered the limit. A negative `wanted` is none.
+// Lowers the limit to `wanted`, and returns whether it has changed. A negative `wanted` means no
+// limit.
 static bool limit_lower(uint64_t *limit, int64_t wanted) {
     bool is_lower = wanted >= 0 && (uint64_t)wanted < *limit;
     if (is_lower) *limit = (uint64_t)wanted;
     return is_lower;
 }
 
-// Only closed ledgers are deleted, so no ledger outgrows the retention. The topic's record lists
-// all ledgers: the more it has, the longer a ledger lives at least, up to the broker's minimum.
+// Lowers the rollover limits so that no ledger outgrows the retention, since only closed ledgers
+// are deleted. The topic's record lists all ledgers, so a ledger's minimum age rises with their
+// number, up to the broker's minimum.
 static void rollover_configure(struct broker_topic *topic, struct broker_retention retention) {
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
     struct managed_options limits = topic->topics->options;
@@ -130,7 +132,7 @@ static bool queue_has_identities(const struct broker_topic *topic) {
     return false;
 }
 
-// A negative limit is none.
+// Raises the limit to `least`. A negative value means no limit, and stays.
 static int64_t limit_at_least(int64_t limit, int64_t least) {
     return limit >= 0 && limit < least ? least : limit;
 }

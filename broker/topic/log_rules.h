@@ -16,8 +16,9 @@ struct broker_topic;
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic);
 struct broker_log_configs broker_topic_log_configs(const struct broker_topic *topic);
 struct broker_retention broker_topic_retention(const struct broker_topic *topic);
-// For all ledgers of the topic. The persistence policy sets the least number of replicas, and a
-// replication factor asks for more, once the log is open. The namespace may name their bookies.
+// Returns the recipe for all ledgers of the topic. The persistence policy sets the minimum number
+// of replicas, and a replication factor can raise it once the log is open. The namespace may name
+// the bookies.
 struct ledger_recipe broker_topic_ledger_recipe(const struct broker_topic *topic);
 // Passes the retention, and the limits and replicas of ledgers on to the log.
 void broker_topic_log_rules_apply(struct broker_topic *topic);
@@ -26,8 +27,8 @@ void broker_topic_log_rules_apply(struct broker_topic *topic);
 struct broker_stream_limits {
     int64_t age_ms, bytes, segment_bytes;
 };
-// Reads them from the properties of a topic, on any loop. Returns false if it is no stream. Text
-// that is no number counts as -1, which deletes nothing.
+// Reads the stream limits from the properties of a topic, on any loop. Returns false if the topic
+// is not a stream. Text that is not a number counts as -1, which deletes nothing.
 bool broker_stream_limits_read(broker_log_property_fn *property, const void *source,
                                struct broker_stream_limits *limits);
 

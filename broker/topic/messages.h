@@ -53,7 +53,8 @@ struct broker_entry_messages {
     struct rt_arena arena;
 };
 
-// Reuses the memory of the entry before. RT_EPROTO: not an entry.
+// Decodes an entry, reusing the memory of the previous one. Fails with RT_EPROTO if the bytes are
+// not an entry.
 rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_bytes entry);
 void broker_entry_messages_fini(struct broker_entry_messages *messages);
 // Returns false if the value of one of the messages cannot be read. It is borrowed until the next

@@ -39,16 +39,16 @@ enum broker_batch_keys {
 enum broker_batch_keys broker_batch_keys(struct broker_entry_facts *facts,
                                          struct broker_entry_messages *scratch);
 
-// To be called before an entry is dispatched. Merges or separates the slots, and updates `facts` as
-// above. Returns false if dispatch has to stop at the entry.
+// Call this before an entry is dispatched. Merges or separates the slots, and updates `facts` as
+// broker_batch_keys does. Returns false if dispatch has to stop at the entry.
 bool broker_mixed_keys_admit(struct broker_subscription *subscription,
                              const struct managed_entry *entry, struct broker_entry_facts *facts,
                              struct broker_entry_messages *scratch);
-// The same for a batch of a non-persistent topic that was not split. No acknowledgement tells when
-// the slots could be separated, so they stay merged. Sticky ranges are left as they are.
+// Like broker_mixed_keys_admit, for an unsplit batch of a non-persistent topic. No acknowledgement
+// tells when the slots could be separated, so they stay merged. Sticky ranges are left as they are.
 void broker_mixed_keys_pass(struct broker_subscription *subscription,
                             const struct broker_entry_facts *facts);
-// Whether dispatch has stopped at such an entry, and still has to wait.
+// Whether broker_mixed_keys_admit has stopped dispatch at an entry, and it still has to wait.
 bool broker_mixed_keys_wait(struct broker_subscription *subscription);
 
 #endif

@@ -37,7 +37,8 @@ static void deliver(struct broker_consumer *consumer, const struct broker_delive
     consumer->events->deliver(consumer, delivery);
 }
 
-// A later chunk follows the first one. The permit of that one is still on its way back.
+// Sends a later chunk to the consumer of the first one, even without permits: the first chunk's
+// permit is still on its way back.
 static void later_chunk_pass(struct broker_subscription *subscription,
                              const struct broker_delivery *delivery,
                              const struct broker_chunk *chunk) {
@@ -45,7 +46,8 @@ static void later_chunk_pass(struct broker_subscription *subscription,
     if (consumer && !consumer->events->is_full(consumer)) deliver(consumer, delivery);
 }
 
-// Filters may divide the messages of a batch among several consumers. `chosen` NULL: none is yet.
+// Delivers an entry; filters may divide the messages of a batch among several consumers. `chosen`
+// is NULL if no consumer is chosen yet.
 static void entry_pass(struct broker_subscription *subscription, const struct managed_entry *entry,
                        const struct broker_entry_facts *facts, struct broker_consumer *chosen) {
     const struct broker_batch_acks *rest = NULL;

@@ -4,7 +4,7 @@
 
 #include "broker/topic/topic.h"
 
-// Notes lie one behind the other, in the order of the table.
+// The features' states lie one after the other, in the order of the table of features.
 static uint16_t aligned(uint16_t size) {
     return (uint16_t)((size + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t));
 }

@@ -278,7 +278,7 @@ struct broker_part_kind {
     // The topic begins to close, or with `deletes` to be deleted. The feature ends its timers and
     // operations: the topic is freed only after its last hold was dropped (broker_topic_drop).
     void (*on_topic_close)(struct broker_part *part, bool deletes);
-    // Frees the part. No operation is under way any more.
+    // Frees the feature's state on the topic. No operation is under way any more.
     void (*destroy)(struct broker_part *part);
 
     // AT ANY TIME
@@ -323,7 +323,7 @@ struct broker_common *broker_common_of(const struct broker_topics *topics,
 void broker_note_add(struct broker_note **notes, struct broker_note *note,
                      const struct broker_part_kind *kind);
 void broker_note_remove(struct broker_note **notes, struct broker_note *note);
-// Returns NULL if the feature has no note there.
+// Returns the feature's state in this list, or NULL if it has none.
 static inline struct broker_note *broker_note_of(struct broker_note *notes,
                                                  const struct broker_part_kind *kind) {
     while (notes && notes->kind != kind) notes = notes->next;

@@ -21,8 +21,8 @@ enum broker_piece_tie {
     BROKER_PIECE_TIED_TO_SOURCE
 };
 
-// The field of MessageMetadata that makes an entry a piece. Clients and other brokers pass it by.
-// It has four varints: index, count, batch and tie.
+// The field of MessageMetadata that makes an entry a piece. Clients and other brokers ignore it. It
+// has four varints: index, count, batch and tie.
 enum { BROKER_PIECE_FIELD = 1000 };
 struct broker_piece_mark {
     uint32_t index, count;  // count 0: the entry is no piece
@@ -30,7 +30,7 @@ struct broker_piece_mark {
     enum broker_piece_tie tie;
 };
 void broker_piece_mark_write(const struct broker_piece_mark *mark, struct rt_writer *w);
-// Takes the bytes of the field. A mark that cannot be decoded has the count 0.
+// Decodes a mark from the bytes of its field. A mark that cannot be decoded has the count 0.
 struct broker_piece_mark broker_piece_mark_decode(struct rt_bytes field);
 struct broker_piece_mark broker_piece_mark_find(struct rt_bytes metadata);
 
@@ -38,7 +38,7 @@ struct broker_piece_mark broker_piece_mark_find(struct rt_bytes metadata);
 struct broker_pieces {
     struct broker_piece_mark mark;  // of the first piece
     struct rt_slice *entries;       // mark.count valid entries
-    // All pieces have completed. The topic may be gone.
+    // Called when all pieces have completed. The topic may be gone.
     void (*release)(struct broker_pieces *pieces);
     struct broker_publish *whole, *publishes;  // set by the core; one publish for each piece
     bool has_failed;                           // a piece was not taken, and so no later one is

@@ -19,7 +19,8 @@ static const struct broker_ledger_list *spans_of(const struct broker_subscriptio
     return managed_ledger_spans(subscription->topic->log);
 }
 
-// The cursor `__compaction` moves only when its compactor says so.
+// Whether the place is stored in a cursor. Excludes `__compaction`, whose cursor moves only when
+// its compactor says so.
 static bool is_tracked(const struct broker_subscription *subscription) {
     return subscription->place && subscription->cursor && !subscription->is_system;
 }
@@ -31,7 +32,7 @@ static struct proto_ml_position behind_mark(const struct broker_subscription *su
 
 // STORING
 
-// `start` NULL: removes it from the cursor.
+// Stores the start position in the cursor, or removes it if `start` is NULL.
 static void start_store(struct managed_cursor *cursor, const struct proto_ml_position *start) {
     size_t count, kept = 0;
     const struct proto_ml_number *old = managed_cursor_position_properties(cursor, &count);
@@ -126,7 +127,8 @@ void broker_place_reset(struct broker_subscription *subscription) {
         start_set(subscription, behind_mark(subscription));
 }
 
-// The cursors of replicators have no consumers either, but are not among the subscriptions.
+// Whether this is a durable subscription without consumers. Excludes the cursors of replicators,
+// which are not among the topic's subscriptions.
 static bool awaits_consumer(const struct broker_subscription *subscription) {
     const struct broker_subscription *found = NULL;
     HASH_FIND(hh, subscription->topic->subscriptions, subscription->name,

@@ -30,36 +30,39 @@ struct broker_place {
 
 // Gives a durable subscription the place that its cursor has stored, if any.
 void broker_place_load(struct broker_subscription *subscription);
-// The subscription is read without readCompacted from now on.
+// Removes the place, since the subscription is read without readCompacted from now on.
 void broker_place_remove(struct broker_subscription *subscription);
 void broker_place_free(struct broker_place *place);
 
-// An operator has skipped to the mark-delete position; `is_all`: to the end of the topic. A durable
-// subscription without consumers gets a place, because its first consumer with readCompacted cannot
-// tell a skipped log that was trimmed from one that the subscription never had. Returns whether the
-// dispatch has to be rewound, since it is at skipped entries.
+// Called when an operator has skipped to the mark-delete position, or with `is_all` to the end of
+// the topic. A durable subscription without consumers gets a place, because its first consumer with
+// readCompacted cannot tell a skipped log that was trimmed from one that the subscription never
+// had. Returns whether dispatch has to be rewound, since it is at skipped entries.
 bool broker_place_skip(struct broker_subscription *subscription, bool is_all);
 
 // Whether a durable subscription may have to acknowledge compacted entries that were trimmed from
 // the log.
 bool broker_place_is_before_log(const struct broker_subscription *subscription);
 
-// The following do nothing for a subscription without a place.
-// Dispatch begins again at the first position that is not acknowledged.
+// The following functions do nothing for a subscription without a place. broker_place_rewind
+// restarts dispatch at the first position that is not acknowledged.
 void broker_place_rewind(struct broker_subscription *subscription);
-// The mark-delete position was set or skipped to, so nothing before it is to be delivered.
+// Called when the mark-delete position was set or skipped to, so nothing before it is to be
+// delivered.
 void broker_place_follow_mark(struct broker_subscription *subscription);
-// The subscription was reset to the mark-delete position, which may lie before its place.
+// Called when the subscription was reset to the mark-delete position, which may lie before its
+// place.
 void broker_place_reset(struct broker_subscription *subscription);
-// A new entry was dispatched. `is_owed`: a consumer has to acknowledge it.
+// Called when a new entry was dispatched. `is_owed`: a consumer has to acknowledge it.
 void broker_place_dispatched(struct broker_subscription *subscription,
                              const struct managed_entry *entry, bool is_owed);
-// All entries up to this position were dispatched or left out by a compaction.
+// Called when all entries up to this position were dispatched or left out by a compaction.
 void broker_place_passed(const struct broker_subscription *subscription,
                          struct proto_ml_position last);
-// Entries of the log were acknowledged.
+// Called when entries of the log were acknowledged.
 void broker_place_update(struct broker_subscription *subscription);
-// The entry at this position, which the log may no longer have, or all up to it were acknowledged.
+// Called when the entry at this position, which the log may no longer have, was acknowledged, or
+// with `is_cumulative` all up to it.
 void broker_place_ack(struct broker_subscription *subscription, struct proto_ml_position position,
                       bool is_cumulative);
 

@@ -81,7 +81,8 @@ static void partition_tell(struct broker_topic *topic, void *whole) {
     if (topic->whole == whole) broker_topic_properties_changed(topic);
 }
 
-// A record that cannot be parsed does not prove that the properties were removed.
+// Applies the properties of the record. Ignores a record that cannot be parsed, which does not
+// prove that they were removed.
 static void whole_apply(struct broker_whole *whole, struct rt_bytes data) {
     json_t *record = NULL, *old = whole->properties;
     if (rt_json_parse(data, &record, NULL)) return;
@@ -109,7 +110,7 @@ static void whole_free(struct broker_whole *whole) {
 
 static void whole_read(struct broker_whole *whole);
 
-// Ends a read, or the write behind it, which fires the watch.
+// Ends a read, or the write that follows it, which fires the watch.
 static void on_ended(struct meta_record_op *op, rt_err err) {
     struct broker_whole *whole = rt_container_of(op, struct broker_whole, op);
     struct broker_topics *topics = whole->topics;

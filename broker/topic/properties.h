@@ -15,11 +15,13 @@
 struct broker_subscription;
 struct broker_topic;
 
-// Returns the nearest value that is not empty, valid during this turn. `subscription` may be NULL.
+// Returns the most specific non-empty value of a property, valid during this turn. `subscription`
+// may be NULL.
 struct rt_bytes broker_topic_property(const struct broker_topic *topic,
                                       const struct broker_subscription *subscription,
                                       const char *key);
-// Returns a property of the partitioned topic, or of a topic that has none. `data` NULL: not set.
+// Returns a property of the partitioned topic, or of the topic itself if it is not a partition of
+// one. `data` is NULL if it is not set.
 struct rt_bytes broker_topic_own_property(const struct broker_topic *topic, const char *key);
 json_t *broker_topic_own_properties(const struct broker_topic *topic);  // all, as a new object
 // Returns the subscription's own value, or empty bytes.

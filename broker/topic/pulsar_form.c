@@ -6,7 +6,7 @@
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
-// The cache takes at most one BUDGET_SHARE of the memory budget.
+// The cache takes at most 1/BUDGET_SHARE of the memory budget.
 enum { SLOTS = 1024, KEPT_MS = 200, KEPT_BYTES_MAX = 16 << 20, BUDGET_SHARE = 64 };
 enum { BYTES_BETWEEN_PAUSES = 16 << 20 };
 
@@ -52,7 +52,8 @@ static void on_loop_stop(struct broker_common *common) {
 static const struct broker_part_kind converter_kind = {.name = "pulsar_form",
                                                        .on_loop_stop = on_loop_stop};
 
-// While the table closes, nothing would stop a new converter, so the caller has to.
+// Returns the loop's converter, creating it if needed. One created while the table of topics closes
+// is not registered, so the caller has to stop it.
 static struct converter *converter_get(struct broker_topics *topics) {
     struct broker_common *common = broker_common_of(topics, &converter_kind);
     if (common) return rt_container_of(common, struct converter, common);

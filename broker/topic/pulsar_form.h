@@ -22,8 +22,9 @@ enum broker_form_use {
 struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
                                         const struct managed_entry *entry, enum broker_form_use use,
                                         struct broker_entry_facts *facts);
-// Small entries can expand to many megabytes. A reader that converts one after another asks this
-// before each, and waits so many nanoseconds, in which the loop serves its other clients.
+// Returns how many nanoseconds to wait before the next conversion, so that the loop can serve its
+// other clients. A reader that converts many entries calls this before each, since small entries
+// can expand to many megabytes.
 uint64_t broker_pulsar_form_pause_ns(const struct broker_topic *topic);
 
 #endif

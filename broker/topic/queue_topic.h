@@ -11,19 +11,20 @@
 #include "proto/decimal.h"
 
 #define BROKER_QUEUE_ID_PROPERTY "geminga.queueId"
-// The topic was in use before its queue was declared, and outlives it.
+// Set if the topic was in use before its queue was declared. The topic then outlives the queue.
 #define BROKER_QUEUE_ADOPTED_PROPERTY "geminga.queueAdopted"
-// The queue is a stream. It has no subscription, and its messages leave by the limits in this
-// property, "AGE_MS,BYTES,SEGMENT_BYTES", in which -1 is none.
+// Set if the queue is a stream. A stream has no subscription, and its messages are removed by the
+// limits in this property, "AGE_MS,BYTES,SEGMENT_BYTES", where -1 means no limit.
 #define BROKER_QUEUE_STREAM_PROPERTY "geminga.stream"
 
-// A queue recognises a repeated message by its identity for at least this time, which covers the
-// failover of its publisher. The next owner finds identities in so many bytes at the end of the
-// log. The topic retains that much while this number of the queue's cursor has this flag.
+// A queue recognises a repeated message by its identity for at least BROKER_QUEUE_IDENTITY_MS,
+// which covers the failover of its publisher. The next owner finds identities in the last
+// BROKER_QUEUE_RECALL_BYTES of the log. The topic retains that much while the cursor's
+// BROKER_QUEUE_FLAGS_NUMBER has BROKER_QUEUE_HAS_IDENTITIES.
 enum { BROKER_QUEUE_IDENTITY_MS = 600000, BROKER_QUEUE_RECALL_BYTES = 64 << 20 };
 #define BROKER_QUEUE_FLAGS_NUMBER "geminga.backlog.flags"
 enum { BROKER_QUEUE_HAS_IDENTITIES = 64 };
-// Another flag of that number: a reset has brought acknowledged entries back.
+// Another flag of BROKER_QUEUE_FLAGS_NUMBER: a reset has brought acknowledged entries back.
 enum { BROKER_QUEUE_WAS_REWOUND = 128 };
 
 static inline bool broker_topic_is_queue(const struct broker_topic *topic) {
@@ -36,7 +37,7 @@ static inline bool broker_topic_is_stream(const struct broker_topic *topic) {
            managed_ledger_property(topic->log, BROKER_QUEUE_STREAM_PROPERTY).size;
 }
 
-// Takes the value of BROKER_QUEUE_ID_PROPERTY. Returns 0 if it is no number.
+// Parses the value of BROKER_QUEUE_ID_PROPERTY. Returns 0 if it is not a number.
 static inline uint64_t broker_queue_id_parse(struct rt_bytes digits) {
     int64_t id = 0;
     return proto_decimal_read(digits, &id) ? (uint64_t)id : 0;

@@ -31,7 +31,8 @@ static void timer_update(struct broker_read_window *window) {
     rt_timer_at(&window->timer, has_room(window) ? 0 : oldest_end_ns(window));
 }
 
-// The dispatch runs at once: if it does not read after all, the next subscription gets the room.
+// Dispatches waiting subscriptions at once, so that if one does not read after all, the next gets
+// its capacity.
 static void waiting_dispatch(struct rt_timer *timer) {
     struct broker_read_window *window = rt_container_of(timer, struct broker_read_window, timer);
     for (unsigned i = 0; i < WOKEN_MAX && !rt_list_is_empty(&window->waiting) && has_room(window);

@@ -11,7 +11,7 @@
 
 #include "runtime/loop.h"
 
-// The part of one subscription. `window` NULL: it neither waits nor counts.
+// One subscription's state in a window. If `window` is NULL, it neither waits nor counts.
 struct broker_window_place {
     struct broker_read_window *window;
     struct rt_list link;
@@ -31,7 +31,8 @@ struct broker_read_window {
 void broker_read_window_init(struct broker_read_window *window, struct rt_loop *loop);
 // Subscriptions that wait are dispatched again.
 void broker_read_window_fini(struct broker_read_window *window);
-// Counts a read of at most `bytes`. False: it has to wait, and place->dispatch runs later.
+// Counts a read of at most `bytes`. Returns false if the read has to wait; place->dispatch then
+// runs later.
 bool broker_read_window_enter(struct broker_read_window *window, struct broker_window_place *place,
                               size_t bytes);
 void broker_read_window_leave(struct broker_window_place *place);  // idempotent

@@ -23,7 +23,7 @@ struct broker_ready_consumers {  // zero: empty
 // These do nothing for a consumer of Exclusive or Failover.
 void broker_ready_consumers_offer(struct broker_consumer *consumer);
 void broker_ready_consumers_remove(struct broker_consumer *consumer);
-// It has joined or got an entry: all others of its priority come first.
+// Moves the consumer behind all others of its priority, after it has joined or got an entry.
 void broker_ready_consumers_put_last(struct broker_consumer *consumer);
 void broker_ready_consumers_put_first(struct broker_consumer *consumer);  // of its priority
 

@@ -14,7 +14,7 @@ enum { BROKER_PLACES_END = 65536 };
 
 struct broker_slot_item {
     struct broker_slot_item *next;  // private: the next one in the same bucket
-    // Private: the last one with the same number; valid in the first one only.
+    // Private: the last item with the same number; valid only in the first such item.
     struct broker_slot_item *last;
     uint32_t number;  // must not change while it is in the index
 };

@@ -23,14 +23,14 @@ bool broker_subscription_is_reserved(const struct broker_topics *topics, struct 
 size_t broker_topic_subscribing(const struct broker_topic *topic);
 
 // Keeps the cursor of a subscription that is about to be closed or deleted until
-// broker_cursor_drop. A feature that deletes data of the subscription holds it meanwhile: after a
-// crash, data without a cursor would be taken for that of a new subscription with the same name. To
-// be called in `before_subscription_close`.
+// broker_cursor_drop. A feature holds it while it deletes the subscription's data: after a crash,
+// data without a cursor would be mistaken for that of a new subscription with the same name. Call
+// it in `before_subscription_close`.
 struct broker_cursor_change *broker_cursor_hold(const struct broker_subscription *subscription);
 void broker_cursor_drop(struct broker_cursor_change *change);
 
-// In `before_cursor_create`: the cursor is created only after broker_cursor_creation_resume, which
-// comes in a later turn. With an error the creation fails.
+// Called in `before_cursor_create` to delay the creation until broker_cursor_creation_resume, which
+// comes in a later turn. Resuming with an error fails the creation.
 void broker_cursor_creation_delay(struct broker_cursor_change *change);
 void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err err);
 

@@ -27,8 +27,9 @@ struct reading {
     void (*done)(struct broker_topic *topic, rt_err err);
 };
 
-// Half messages belong to one cluster, and only their verdicts may remove them or hold them back.
-// They are deduplicated by their ids, and their delivery times count in the target.
+// Forces the settings of topics for half messages. These belong to one cluster, and only their
+// verdicts may remove them or hold them back. They are deduplicated by their ids, and their
+// delivery times apply in the target topic.
 static void half_settings_force(const struct broker_topic *topic,
                                 struct broker_settings *settings) {
     enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
@@ -40,8 +41,8 @@ static void half_settings_force(const struct broker_topic *topic,
     settings->compaction_bytes = 0;
 }
 
-// Delayed messages are moved in one cluster, and their copies in the target are replicated. Only
-// their move removes them.
+// Forces the settings of a topic that holds delayed messages. They are moved within one cluster,
+// and their copies in the target are replicated. Only that move removes them.
 static void delays_settings_force(struct broker_settings *settings) {
     settings->replicates = false;
     settings->delays = settings->transacts = settings->has_shadows = settings->deletes_idle = false;
@@ -203,9 +204,9 @@ static void read_done(struct reading *reading) {
     done(topic, RT_OK);
 }
 
-// A loaded topic is not held while it waits for __change_events. That topic may be in the same
-// bundle, and is opened elsewhere only after all topics of the bundle were closed here. The table
-// of topics stays in memory: the last request is answered before broker/node closes the loops.
+// Releases a loaded topic while it waits for __change_events, which may be in the same bundle and
+// is opened elsewhere only after all topics of the bundle were closed here. The table of topics
+// stays in memory: the last request is answered before broker/node closes the loops.
 static void topic_leave(struct reading *reading) {
     struct broker_topic *topic = reading->topic;
     reading->topics = topic->topics;
@@ -213,7 +214,8 @@ static void topic_leave(struct reading *reading) {
     broker_topic_drop(topic);
 }
 
-// Returns false if the topic was closed. Loading it again reads its policies.
+// Holds the topic again. Returns false if it was closed meanwhile; loading it again reads its
+// policies.
 static bool topic_return(struct reading *reading) {
     struct broker_topic *topic = broker_topic_find(reading->topics, rt_bytes_of(reading->full));
     bool is_ready = topic && topic->state == BROKER_TOPIC_READY;
@@ -273,8 +275,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
 
 void broker_topic_policies_read(struct broker_topic *topic,
                                 void (*done)(struct broker_topic *topic, rt_err err)) {
-    // Topics that only brokers use have none. In particular __change_events must not wait for
-    // itself.
+    // Topics that only brokers use have no policies. In particular __change_events must not wait
+    // for itself.
     bool is_internal = broker_topic_is_internal(&topic->name);
     if (done && is_internal) return done(topic, RT_OK);
     struct reading *reading = RT_NEW(struct reading);

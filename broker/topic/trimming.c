@@ -87,7 +87,7 @@ static bool is_consumed(struct managed_thinning *thinning, const struct broker_l
     return may_thin(topic) && is_acknowledged(topic, span);
 }
 
-// Returns the end of the last ledger behind `consumed` that thinning could drop; 0: there is none.
+// Returns the end of the last ledger after `consumed` that thinning could drop; 0: there is none.
 static uint64_t last_thinnable(const struct broker_topic *topic, uint64_t consumed) {
     const struct proto_ml_info *info = managed_ledger_info(topic->log);
     if (!may_thin(topic)) return 0;
@@ -143,8 +143,8 @@ void broker_topic_trim(struct broker_topic *topic) {
                            broker_topic_last_discarded(topic), on_trimmed);
 }
 
-// TRUNCATION removes what was stored when it began. First the parts of the topic store what its
-// next owner would find in the removed entries.
+// TRUNCATION removes what was stored when it began. First the topic's features store what its next
+// owner would find in the removed entries.
 
 struct truncation {
     struct managed_op op;
@@ -164,7 +164,7 @@ static void on_truncated(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Asks one part after the other to store what it needs, then truncates.
+// Asks one feature after the other to store what it needs, then truncates.
 static void on_saved(struct managed_op *op, rt_err err) {
     struct truncation *truncation = rt_container_of(op, struct truncation, op);
     struct broker_topic *topic = truncation->topic;

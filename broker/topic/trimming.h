@@ -13,7 +13,7 @@ struct broker_subscription;
 // Returns the mark-delete position of the slowest durable subscription or replicator.
 // `__compaction` does not count, because nothing expires for it.
 uint64_t broker_topic_slowest_durable(const struct broker_topic *topic);
-// The same, readers included.
+// Like broker_topic_slowest_durable, but includes readers.
 uint64_t broker_topic_slowest(const struct broker_topic *topic);
 // Returns the ordinal up to which all durable cursors have acknowledged all entries. A feature that
 // trims no further prevents thinning (broker/storage/log/thinning.h).
@@ -25,9 +25,11 @@ uint64_t broker_topic_last_discarded(const struct broker_topic *topic);
 // subscription that still needs earlier ones stays where it is, because those were not looked at.
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal);
-// For all durable subscriptions and replicators. A reader gets whatever retention has kept.
+// Like broker_subscription_expire, for all durable subscriptions and replicators. A reader gets
+// whatever retention has kept.
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal);
-// The topic's time to live spares subscriptions that feed a queue, which has its own.
+// Like broker_topic_expire, but spares subscriptions that feed a queue, which has its own time to
+// live.
 void broker_topic_expire_by_ttl(struct broker_topic *topic, uint64_t from, uint64_t ordinal);
 uint64_t broker_topic_slowest_with_ttl(const struct broker_topic *topic);
 

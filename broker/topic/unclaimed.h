@@ -16,14 +16,15 @@
 struct broker_cursor_change;
 struct broker_topic;
 
-// False if a retention is stated, and for topics whose feature or protocol has its own rule.
+// Whether the topic keeps unclaimed entries. False if a retention is set, and for topics whose
+// feature or protocol has its own rule.
 bool broker_topic_keeps_unclaimed(const struct broker_topic *topic);
-// Returns the first ordinal behind `after` that is kept as unclaimed; UINT64_MAX: there is none.
+// Returns the first ordinal after `after` that is kept as unclaimed; UINT64_MAX: there is none.
 uint64_t broker_topic_next_unclaimed(const struct broker_topic *topic, uint64_t after);
 
 // INTERNAL. Returns the ordinal up to which the new cursor counts entries as acknowledged.
 uint64_t broker_cursor_creation_start(const struct broker_cursor_change *change);
-// Lowers that ordinal to `start`, while the creation is delayed.
+// Lowers the result of broker_cursor_creation_start to `start`, while the creation is delayed.
 void broker_cursor_creation_lower(struct broker_cursor_change *change, uint64_t start);
 
 #endif

@@ -5,8 +5,9 @@
 
 #include "runtime/account.h"
 
-// For `pulsar_plain_max` of broker_form_scratch. A conversion has the payload about three times,
-// for one callback. The budget of state is the one that grows with the machine.
+// Returns the limit for `pulsar_plain_max` of broker_form_scratch. A conversion holds about three
+// copies of the payload, during one callback. The state budget is used because it grows with the
+// machine.
 static inline size_t broker_expansion_max(const struct rt_loop *loop) {
     return rt_budget_room(rt_state_budget(loop, NULL)) / 3;
 }

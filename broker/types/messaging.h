@@ -1,4 +1,4 @@
-// The words that topics and listeners share: subscription types, access modes, and the ids of
+// The types that topics and listeners share: subscription types, access modes, and the ids of
 // messages and transactions. Each listener converts the types of its protocol to these. Pure.
 #ifndef GEMINGA_BROKER_TYPES_MESSAGING_H
 #define GEMINGA_BROKER_TYPES_MESSAGING_H
@@ -34,7 +34,8 @@ struct broker_entry_id {
     uint32_t batch_size;   // 0: the client did not say it
     uint32_t batch_index;  // of one message, in a seek; 0: the first one, or none
 };
-// The words of an id are stored with the subscription, so listeners refuse more than these.
+// Listeners refuse ids with more bitmap words than this, since the words are stored with the
+// subscription.
 enum { BROKER_UNACKED_WORDS_MAX = 1024 };
 
 struct broker_txn_id {

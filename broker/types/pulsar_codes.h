@@ -12,7 +12,7 @@
 
 // Returns the code that Apache's broker gives for this reason.
 enum proto_pulsar_server_error broker_pulsar_error(enum broker_reason reason);
-// Several reasons have one code. Returns the most general of them.
+// Returns the reason for a code; the most general one if several reasons share the code.
 enum broker_reason broker_pulsar_reason(enum proto_pulsar_server_error error);
 
 // The argument comes from a decoded command, so it is one of the enum's values.

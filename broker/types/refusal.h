@@ -1,4 +1,4 @@
-// Why the broker refuses a request of a client, in terms of no protocol. Each listener has one
+// Protocol-independent reasons why the broker refuses a client's request. Each listener has one
 // table from these reasons to its own codes. Pure.
 #ifndef GEMINGA_BROKER_TYPES_REFUSAL_H
 #define GEMINGA_BROKER_TYPES_REFUSAL_H

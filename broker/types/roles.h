@@ -25,7 +25,7 @@ static inline bool broker_host_is_known(const struct rt_ip *host) {
     return memcmp(host, &(struct rt_ip){0}, sizeof(*host)) != 0;
 }
 
-// What decides a client's rights beside its role, and goes wherever the role goes.
+// What decides a client's rights besides its role. It is passed along wherever the role is.
 struct broker_role_lists {
     const char *client;
     const char *proxy;  // This list is that of a proxy which acts for the client.
@@ -39,7 +39,7 @@ static inline struct broker_role_lists broker_role_lists_copy(struct rt_arena *a
                                       rt_arena_optional_text(arena, lists.proxy), lists.host};
 }
 
-// Moves `*list` behind its first role. Returns false if it has none, or is NULL.
+// Takes the first role of `*list` and advances past it. Returns false if the list is empty or NULL.
 static inline bool broker_role_list_next(const char **list, struct rt_bytes *role) {
     const char *end = *list ? strchr(*list, '\n') : NULL;
     if (!end) return false;

@@ -85,7 +85,7 @@ rt_err broker_schema_split(const struct broker_schema *schema, struct broker_sch
                            struct rt_why *why) {
     struct rt_reader r = rt_reader_over(schema->definition);
     *pair = (struct broker_schema_key_value){0};
-    // A half without such a property is bytes, which have no schema.
+    // A key or value without a type property is plain bytes, which have no schema.
     pair->key.type = broker_schema_type_of(broker_schema_property(schema, "key.schema.type"));
     pair->value.type = broker_schema_type_of(broker_schema_property(schema, "value.schema.type"));
     pair->key.definition = half_read(&r);

@@ -36,7 +36,8 @@ bool broker_schema_is_stored(enum proto_pulsar_schema_type type);
 struct broker_schema_key_value {
     struct broker_schema key, value;  // without properties
 };
-// RT_EINVAL: the schema is no valid KEY_VALUE schema. Borrows the definition.
+// Splits a KEY_VALUE schema, borrowing its definition. Fails with RT_EINVAL if it is not a valid
+// one.
 rt_err broker_schema_split(const struct broker_schema *schema, struct broker_schema_key_value *pair,
                            struct rt_why *why);
 

@@ -38,8 +38,8 @@ unsigned broker_topic_shard(const struct broker_name *name, unsigned shard_count
     return (shard_of_name(RT_BYTES(name->full.data, size), shard_count) + turn) % shard_count;
 }
 
-// Clients name coordinators by any 64-bit number; partitions have 31 bits. Coordinators beyond do
-// not exist, and any broker may say so.
+// Clients name coordinators by any 64-bit number, but partitions have 31 bits. Higher coordinators
+// do not exist, and any broker may say so.
 void broker_coordinator_topic(uint64_t coordinator, char text[BROKER_COORDINATOR_NAME_SIZE],
                               struct broker_name *name) {
     snprintf(text, BROKER_COORDINATOR_NAME_SIZE,

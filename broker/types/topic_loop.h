@@ -12,8 +12,8 @@
 unsigned broker_topic_shard(const struct broker_name *name, unsigned shard_count);
 unsigned broker_namespace_shard(struct rt_bytes space, unsigned shard_count);  // "tenant/namespace"
 
-// A transaction coordinator is where a partition of pulsar/system/transaction_coordinator_assign
-// is. `name` borrows from `text`.
+// A transaction coordinator runs where its partition of
+// pulsar/system/transaction_coordinator_assign is served. `name` borrows from `text`.
 enum { BROKER_COORDINATOR_NAME_SIZE = 96 };
 void broker_coordinator_topic(uint64_t coordinator, char text[BROKER_COORDINATOR_NAME_SIZE],
                               struct broker_name *name);

@@ -100,7 +100,8 @@ struct broker_settings {
     uint32_t subscription_expiry_min;
     int64_t quota_bytes, quota_s;  // -1: none
     uint32_t idle_s;               // [60]
-    // [0: off] the backlog at which it is compacted (brokerServiceCompactionThresholdInBytes)
+    // [0: off] the backlog at which the topic is compacted
+    // (brokerServiceCompactionThresholdInBytes)
     uint64_t compaction_bytes;
 
     // Replication of new ledgers.

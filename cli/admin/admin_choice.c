@@ -108,7 +108,7 @@ int admin_forms_flag_width(const struct admin_forms *forms, const char *argument
     return 0;
 }
 
-// The flags for address and credentials may stand behind the command, too.
+// Suggests a flag for address or credentials, which may also come after the command.
 static const char *nearest_access_flag(const char *word) {
     static const char *const names[] = {"admin-url",
                                         "token",
@@ -188,7 +188,7 @@ static unsigned count_missing_flags(const struct admin_verb *verb, const struct 
     return missing;
 }
 
-// No form has all the given flags. Names two that no form has together.
+// Called when no form has all the given flags. Names two that no form has together.
 static rt_err flags_conflict(const struct admin_forms *forms, const struct given_flags *flags,
                              struct rt_why *why) {
     struct admin_parameter parameter;

@@ -16,11 +16,13 @@ void admin_forms_find(const char *group, const char *name, struct admin_forms *f
 int admin_forms_flag_width(const struct admin_forms *forms, const char *argument);
 
 bool admin_group_exists(const char *group);
-// Checks the group and, unless it is NULL, the name. RT_ENOTFOUND: `why` suggests another one.
+// Checks the group and, unless it is NULL, the name. Fails with RT_ENOTFOUND, and `why` then
+// suggests another one.
 rt_err admin_command_check(const char *group, const char *name, struct rt_why *why);
 
 // Chooses the first form that accepts the arguments; the caller ends `words` with
-// admin_words_fini(). RT_EINVAL: `why` names the fault, judged by the form that fits best.
+// admin_words_fini(). Fails with RT_EINVAL if none does; `why` then names the fault, judged by the
+// form that fits best.
 rt_err admin_forms_choose(const struct admin_forms *forms, const char *const *arguments, int count,
                           const struct admin_verb **verb, struct admin_words *words,
                           struct rt_why *why);

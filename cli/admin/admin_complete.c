@@ -15,7 +15,8 @@ struct completion {
     struct rt_bytes domain;  // as it was typed: "persistent://", or empty
 };
 
-// A shell would show such a name on the terminal, or take its lines for several names.
+// Whether the name has characters to escape. A shell would print them raw on the terminal, or take
+// the name's lines for several names.
 static bool needs_escapes(const char *name) {
     struct rt_buf shown = {0};
     rt_escape_text(&shown, rt_bytes_of(name), false);

@@ -53,7 +53,8 @@ static bool path_find(struct admin_session *session, struct admin_words *words, 
     return is_found;
 }
 
-// A deleted subscription may still have letters. A missing one without letters is a mistyped name.
+// Reports a subscription that is missing and has no dead letters, as happens with a mistyped name.
+// A deleted one may still have dead letters.
 static int missing_subscription_report(const struct admin_session *session) {
     pulsar_complain(session->command, "the subscription was not found, and has no dead letters");
     return CLI_FAILED;
@@ -66,8 +67,9 @@ static void flag_append(struct admin_words *words, const char *name, struct rt_b
     rt_form_encode(word->value, path);
 }
 
-// Returns NULL after printing an error. The dead-letter topic is created with the first letter, so
-// if it or its subscription is missing, the answer is that for no letters.
+// Returns the response, or NULL after printing an error. The dead-letter topic is created with the
+// first dead letter, so if it or its subscription is missing, the result is that for no dead
+// letters.
 static json_t *answer_ask(struct admin_session *session, const char *method, struct rt_buf *path) {
     struct rt_why why = {{0}};
     json_t *answer = NULL;
@@ -142,7 +144,8 @@ int admin_dead_letters_list(struct admin_session *session, struct admin_words *w
 
 // SENDING BACK
 
-// A request works for a limited time. Returns false after printing an error.
+// Repeats the request until it is complete, since each works for a limited time. Returns false
+// after printing an error.
 static bool all_send(struct admin_session *session, struct rt_buf *path, json_int_t *sent) {
     size_t size = path->size;
     for (bool is_complete = false; !is_complete;) {

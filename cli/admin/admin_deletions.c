@@ -8,7 +8,7 @@
 #include "runtime/terminal.h"
 #include "runtime/text/pattern.h"
 
-// Deletes the topic; says so, or why not.
+// Deletes the topic, and prints the result or the error.
 static bool topic_delete(struct admin_session *session, struct rt_bytes given,
                          struct admin_words *words) {
     const char *force = admin_words_has(words, "force") ? "true" : "false";

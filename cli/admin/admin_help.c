@@ -43,7 +43,7 @@ static size_t column_of(const struct rt_buf *out) {
     return end ? out->size - (size_t)(end - out->data) - 1 : out->size;
 }
 
-// Appends a piece that is not broken, behind a space or on a new line that starts at `indent`.
+// Appends an unbreakable piece of text, after a space or on a new line that starts at `indent`.
 static void piece_print(struct rt_bytes piece, size_t indent, struct rt_buf *out) {
     size_t column = column_of(out);
     if (column > indent && column + 1 + piece.size > WIDTH) {

@@ -1,4 +1,4 @@
-// Commands that ask several questions: lookups of partitions, shadow topics, lists of topics in a
+// Commands that send several requests: lookups of partitions, shadow topics, lists of topics in a
 // file.
 #include <inttypes.h>
 #include <stdio.h>

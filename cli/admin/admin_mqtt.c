@@ -62,7 +62,7 @@ struct listing {
     bool as_json;
 };
 
-// Returns the page behind `former`, which it releases, or NULL after printing an error.
+// Returns the page after `former`, which it releases, or NULL after printing an error.
 static json_t *page_get(struct admin_session *session, const char *path, size_t limit,
                         json_t *former) {
     const char *after = former ? json_string_value(json_object_get(former, "next")) : "";

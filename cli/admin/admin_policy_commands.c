@@ -236,7 +236,7 @@ const struct admin_verb admin_policy_verbs[] = {
     SPACE_GET("deduplication-snapshot-interval", "deduplicationSnapshotInterval", SNAPSHOTS),
     SPACE_SET("deduplication-snapshot-interval", "POST", "deduplicationSnapshotInterval",
               "{interval|number}", "--interval/-i!", SNAPSHOTS),
-    // Pulsar's brokers have no DELETE for it: an empty body removes it.
+    // Pulsar's brokers have no DELETE for this policy: a POST with an empty body removes it.
     {"namespaces", "remove-deduplication-snapshot-interval", "POST",
      SPACE "deduplicationSnapshotInterval", 0, "namespace", "Remove " SNAPSHOTS "."},
     TOPIC_POLICY("deduplication-snapshot-interval", "deduplicationSnapshotInterval",

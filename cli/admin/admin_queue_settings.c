@@ -14,12 +14,12 @@ enum { KEY_COLUMN = 30, SOURCE_COLUMN = 19 };
 
 // PLACES
 
-// From the nearest to the farthest.
+// From the most specific level to the most general.
 enum level { SUBSCRIPTION, TOPIC, PARTITIONED_TOPIC, NAMESPACE, LEVELS };
 static const char *const level_names[LEVELS] = {"subscription", "topic", "partitioned topic",
                                                 "namespace"};
 
-// What a command names, and all from which that inherits.
+// The object that a command names, and the levels from which it inherits.
 struct place {
     struct admin_session *session;
     enum level own;
@@ -88,7 +88,7 @@ static json_t *properties_get(const struct place *place, enum level level) {
     return json_object();
 }
 
-// `body` may be NULL. Prints only an error.
+// Sends a change request, and prints nothing unless it fails. `body` may be NULL.
 static bool change_ask(const struct place *place, const char *method, const char *suffix,
                        const char *key, const json_t *body) {
     struct admin_session *session = place->session;
@@ -151,7 +151,8 @@ static json_t *body_fill(struct admin_session *session, struct admin_words *word
     return body;
 }
 
-// A row's body has null for these, too. They must not pass for flags that were left out.
+// Rejects values that are empty or not UTF-8. A row's body would have null for them, as for flags
+// that were left out.
 static bool values_are_texts(const struct admin_session *session, const struct admin_words *words) {
     for (const struct admin_word *word = words->items; word < words->items + words->count; word++) {
         json_t *text = json_stringn((const char *)word->value.data, word->value.size);
@@ -188,7 +189,8 @@ static json_t *changes_collect(struct admin_session *session, struct admin_words
     return NULL;
 }
 
-// Brokers check values. Only this command can tell a mistyped setting from another property.
+// Checks only the names, since brokers check the values but cannot tell a mistyped setting from
+// another property.
 int admin_queue_set(struct admin_session *session, struct admin_words *words) {
     struct place place;
     json_t *changes = place_open(&place, session, words) ? changes_collect(session, words) : NULL;
@@ -236,7 +238,7 @@ static struct rt_bytes value_at(json_t *const found[LEVELS], enum level level,
     return RT_BYTES(json_string_value(value), json_string_length(value));
 }
 
-// Prints the nearest value, as brokers look it up. Returns whether there is one.
+// Prints the value of the most specific level, as brokers look it up. Returns whether there is one.
 static bool setting_show(json_t *const found[LEVELS], const struct broker_queue_setting *setting,
                          bool needs_heading) {
     for (unsigned level = 0; level < LEVELS; level++) {

@@ -45,7 +45,8 @@ static const char *host_at(const struct admin_session *session, unsigned index,
     return strstr(address, "://") + 3;
 }
 
-// Further requests begin with the host that has answered, so that a dead one delays only the first.
+// Remembers the host that has answered. Later requests try it first, so that a dead host delays
+// only the first request.
 static void host_remember(struct admin_session *session) {
     char address[RT_HTTP_ADDRESS_SIZE];
     for (unsigned i = 0; i < session->host_count; i++) {

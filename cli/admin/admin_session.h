@@ -87,9 +87,9 @@ void admin_session_close(struct admin_session *session);
 bool admin_text_fill(struct admin_session *session, const char *form, struct admin_words *words,
                      struct rt_buf *text);
 
-// Asks each host of a URL that has several, and returns the hosts that do not answer: objects
-// with `host`, and with `certificate` if that is refused, for the reason that it gives.
-// Requests then go to the first one that has answered.
+// Probes each host of a URL that has several, and returns those that do not answer, as objects with
+// `host` and, if the certificate was refused, the reason in `certificate`. Requests then go to the
+// first host that has answered.
 json_t *admin_silent_hosts(struct admin_session *session);
 // Sends a request and follows redirects. `path` is relative to the root, or begins with a slash.
 // Returns false if there was no response, after printing an error.
@@ -104,7 +104,8 @@ int admin_answer_show(const struct admin_session *session, const char *method);
 // `complains`.
 json_t *admin_get(struct admin_session *session, const char *path, bool complains);
 
-// Sends GET requests at once, and prints no errors. Redirects are relayed by the broker.
+// One of several GET requests that are sent concurrently and print no errors. Redirects are relayed
+// by the broker.
 struct admin_question {
     const char *name;  // for the caller
     const char *url;   // NULL: that of the session

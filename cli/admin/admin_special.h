@@ -63,7 +63,8 @@ void admin_complete(struct admin_session *session, const char *group, const char
 // admin_output.c
 // Prints the last response as pulsar-admin does, if that is not JSON. Returns false if it is.
 bool admin_answer_show_as(const struct admin_session *session, const char *group, const char *name);
-// The same for `topics compaction-status` and `offload-status`. Sets the exit status.
+// Like admin_answer_show_as, for `topics compaction-status` and `offload-status`. Sets the exit
+// status.
 bool admin_process_show(const struct admin_session *session, const char *name,
                         struct admin_words *words, int *status);
 

@@ -37,7 +37,8 @@
 struct admin_verb {
     // Several commands may have the same name: the first whose arguments fit is used.
     const char *group, *name;
-    // method NULL: more than one request; `path` is its name in the table of cmd_admin.c.
+    // If `method` is NULL, the command needs more than one request, and `path` is its name in the
+    // table of cmd_admin.c.
     const char *method, *path, *body;
     const char *takes, *help;
 };
@@ -68,7 +69,8 @@ struct admin_words {
     bool has_cluster;
 };
 
-// RT_EINVAL: `why` says which argument is missing or unexpected.
+// Parses the arguments for this form. Fails with RT_EINVAL, and `why` then says which argument is
+// missing or unexpected.
 rt_err admin_words_take(const struct admin_verb *verb, const char *const *arguments, int count,
                         struct admin_words *words, struct rt_why *why);
 void admin_words_fini(struct admin_words *words);

@@ -66,7 +66,7 @@ static void quota_settle(struct admin_words *words) {
         time->value = RT_BYTES_LITERAL("-1");
 }
 
-// Commands for a topic without partitions, and those for a topic with partitions.
+// Pairs of commands: for a topic without partitions, and for one with partitions.
 static const char *const counterparts[][2] = {{"stats", "partitioned-stats"},
                                               {"stats-internal", "partitioned-stats-internal"},
                                               {"delete", "delete-partitioned-topic"},
@@ -213,14 +213,15 @@ static int own_flag_width(const char *argument, const char *next) {
     char name[64];
     if (strncmp(argument, "--url", 5) == 0 && strchr("=", argument[5]))
         return argument[5] || !next ? 1 : 2;
-    // Every flag of the table, and no other, takes "true" behind it as its value.
+    // Probes for the name: every flag of the table, and no other, accepts a following "true" as its
+    // value.
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(argument, "="), argument);
     if (strncmp(name, "--", 2) != 0 || rt_config_flag_width(&table, name, "true") != 2) return 0;
     return rt_config_flag_width(&table, argument, next);
 }
 
-// Flags of the option table may stand anywhere. Behind a command that has a flag of the same name,
-// that flag is meant.
+// Sorts the arguments into flags and words. Flags of the option table may stand anywhere, but after
+// a command that has a flag of the same name, the command's flag is meant.
 static void line_sort(const struct cli_call *call, struct line *line) {
     *line = (struct line){.flags = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *)),
                           .words = rt_alloc_zero((size_t)call->argc + 1, sizeof(char *))};
@@ -230,7 +231,8 @@ static void line_sort(const struct cli_call *call, struct line *line) {
         bool completes = line->word_count && strcmp(line->words[0], "complete") == 0;
         int of_command = admin_forms_flag_width(&line->forms, argument);
         int own = of_command || completes ? 0 : own_flag_width(argument, next);
-        // An unknown flag in front gets its error from the option table.
+        // An unknown flag before the command is passed to the option table, which reports the
+        // error.
         if (!own && !completes && line->word_count < 2 && argument[0] == '-') own = 1;
         int width = own ? own : of_command == 2 && next ? 2 : 1;
         for (; width; width--) {
@@ -248,7 +250,8 @@ static void line_fini(struct line *line) {
     rt_free(line->words);
 }
 
-// Prints the groups, the commands of a group or the page of a command, as far as the line goes.
+// Prints the groups, the commands of a group or the page of a command, depending on how much the
+// line names.
 static int line_explain(const struct line *line) {
     const char *group = line->words[0], *name = line->word_count > 1 ? line->words[1] : NULL;
     struct rt_buf out = {0};

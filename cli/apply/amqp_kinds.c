@@ -37,7 +37,7 @@ static const struct broker_value_shape exchange_shape = {BROKER_VALUE_OBJECT,
                                        policy_shape = {BROKER_VALUE_OBJECT,
                                                        .members = policy_members};
 
-// The sections of RabbitMQ's file, with the ends of bindings before them.
+// The sections of RabbitMQ's file. Exchanges and queues come before the bindings between them.
 static const struct section {
     const struct apply_kind *kind;
     const char *name;
@@ -71,7 +71,8 @@ bool apply_has_amqp(struct apply *run, const struct apply_item *space) {
 
 // VALUES
 
-// A classic queue has no type here. Its import names it, whatever the default of the vhost is.
+// Drops the type of a classic queue for the comparison. The import always names the type, whatever
+// the vhost's default is.
 static void queue_normalize(struct apply *run, struct apply_item *item) {
     json_t *arguments = json_object_get(item->value, "arguments");
     (void)run;
@@ -135,7 +136,8 @@ static void definition_append(json_t *file, const struct apply_item *item) {
 
 // CHECKS AND REQUESTS
 
-// The import's own reader checks the item. What it would leave out with a note is a mistake, too.
+// Checks the item with the import's own reader. Anything that the import would skip with a note is
+// an error, too.
 static rt_err definition_read(struct apply *run, const struct apply_item *item,
                               struct rt_why *why) {
     static const struct amqp_settings settings = {0};

@@ -19,13 +19,14 @@ struct apply_kind {
     const struct apply_kind *parent;  // NULL: the section is at the top
     const struct broker_value_shape *shape;
     bool is_list;  // Its items have no names, and are told apart by their values.
-    // It is an object whose members stay as they are if the file omits them, unless that prunes.
+    // The value is an object whose members stay as they are if the file omits them, unless the run
+    // prunes.
     bool keeps_members;
     bool holds_data;  // It is removed before its parent. All others end with their parent.
     bool is_topic;
     bool has_own_parser;  // Its shape has lists of objects, which the broker's shapes do not know.
 
-    // In the place of `shape`. Returns NULL after a mistake.
+    // Used instead of `shape`. Returns NULL after a mistake.
     const struct broker_value_shape *(*shape_of)(const struct apply_node *node,
                                                  struct apply_mistake *mistake);
     // Brings a value of the file or the cluster into the form in which they are compared. It has
@@ -68,9 +69,9 @@ struct apply_items {
     json_t *sections;  // the keys of the sections that the file has, and their names
 };
 
-// REQUESTS. Those of a stage are sent side by side, and only if all earlier ones have succeeded.
+// REQUESTS. Those of a stage are sent concurrently, and only if all earlier ones have succeeded.
 // Topics get their own settings before those of their namespace change, and lose them afterwards.
-// So no topic has a shorter retention meanwhile than both before and after.
+// So a topic's retention is never shorter in between than both before and after.
 enum apply_stage {
     APPLY_TENANTS,
     APPLY_SPACES,
@@ -148,7 +149,7 @@ rt_err apply_item_complete(struct apply *run, struct apply_item *item,
 struct apply_item *apply_cluster_add(struct apply *run, const struct apply_kind *kind,
                                      const struct apply_item *parent, const char *name,
                                      const json_t *value);
-// Returns a new value without what is a default.
+// Returns a new copy of the item's value without its defaults.
 json_t *apply_item_brief(struct apply *run, const struct apply_item *item);
 void apply_section_note(struct apply *run, const struct apply_kind *kind,
                         const struct apply_item *parent);
@@ -165,7 +166,7 @@ void apply_list_sort(struct apply *run, json_t *list);                 // also d
 
 // kinds.c, policy_kinds.c, amqp_kinds.c
 bool apply_is_superuser(const struct apply *run, const struct apply_item *user);
-// For a tenant or namespace, before its name becomes part of a path.
+// Checks the name of a tenant or namespace before it becomes part of a path.
 rt_err apply_path_name_check(struct apply *run, const struct apply_item *item, struct rt_why *why);
 rt_err apply_clusters_check(const struct apply *run, const json_t *names, struct rt_why *why);
 json_t *apply_user_edit(const struct apply_item *item);
@@ -199,8 +200,8 @@ struct apply_request *apply_request_add(struct apply *run, struct apply_requests
                                         const char *path, json_t *body);
 struct apply_request *apply_request_find(struct apply *run, const struct apply_requests *requests,
                                          const char *method, const char *path);
-// Sends the requests that have not succeeded yet, and returns the number of failures. After one
-// without an answer, the rest fail unsent.
+// Sends the requests that have not succeeded yet, and returns the number of failures. Once a
+// request gets no response, the rest fail without being sent.
 size_t apply_requests_send(struct apply *run, struct apply_requests *requests);
 // Whether the answer says that the subject does not exist.
 bool apply_request_finds_nothing(const struct apply_request *request);

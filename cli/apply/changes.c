@@ -8,7 +8,8 @@
 
 // WHAT GOES
 
-// Clients without settings use the first two. The admin API cannot remove the policies.
+// Whether the item is exempt from pruning: `public` and `public/default`, which clients use by
+// default, and policies that the admin API cannot remove.
 static bool is_never_pruned(const struct apply_item *item) {
     static const struct {
         const struct apply_kind *kind;
@@ -24,7 +25,8 @@ static bool is_never_pruned(const struct apply_item *item) {
     return false;
 }
 
-// Only namespaces of the file's tenants, or of all if it has that section, were read.
+// Whether pruning removes this item of the cluster. Only namespaces of the file's tenants were
+// read, or of all tenants if the file has that section.
 static bool is_pruned(struct apply *run, const struct apply_item *item) {
     if (item->twin || item->is_hidden || is_never_pruned(item)) return false;
     if (item->parent && item->parent->is_removed) return true;
@@ -66,7 +68,8 @@ static bool needs_removal(const struct apply_item *item) {
 
 // WHAT IS SET
 
-// What a topic was created with never goes back to a default.
+// Fills in omitted members from the cluster's value, unless the run prunes. A topic always keeps
+// what it was created with.
 static rt_err members_complete(struct apply *run, struct apply_item *item, struct rt_why *why) {
     if (item->twin && (!run->flags.prunes || item->kind == &apply_topic))
         json_object_update_missing_new(item->value, json_deep_copy(item->twin->value));

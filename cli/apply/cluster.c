@@ -1,5 +1,5 @@
-// Reads the cluster into items, in rounds of requests side by side. A request that fails ends the
-// run, so that an error is never taken for absence.
+// Reads the cluster into items, in rounds of concurrent requests. A request that fails ends the
+// run, so that an error is never mistaken for absence.
 #include <string.h>
 
 #include "cli/apply/apply.h"
@@ -7,7 +7,7 @@
 #include "cli/users/users.h"
 
 struct reading;
-// Returns false if the answer is a failure that it does not expect.
+// Handles a response. Returns false if it is an unexpected failure.
 typedef bool take_fn(struct reading *self, const struct apply_request *request);
 
 struct reading {
@@ -30,7 +30,7 @@ static void ask_below(struct reading *self, const struct apply_item *item, const
     ask(self, item, rt_arena_print(&self->run->arena, "%s%s", path, last), take);
 }
 
-// Asks for the page behind that of the request, if there is one.
+// Requests the page after that of `request`, if there is one.
 static void page_follow(struct reading *self, const struct apply_request *request, take_fn *take) {
     struct rt_arena *arena = &self->run->arena;
     const char *next = json_string_value(json_object_get(request->answer, "next"));
@@ -122,7 +122,7 @@ static bool amqp_take(struct reading *self, const struct apply_request *request)
     return !request->failure;
 }
 
-// For a namespace that is yet to be created.
+// Checks that AMQP is available, for a namespace that is yet to be created.
 static bool listener_take(struct reading *self, const struct apply_request *request) {
     (void)self;
     return !lacks_amqp(request);
@@ -218,7 +218,7 @@ static bool settings_take(struct reading *self, const struct apply_request *requ
     return !request->failure && self->run->cluster_name[0];
 }
 
-// The list only serves a check that the broker makes, too.
+// Ignores a failure, since the list only serves a check that the broker makes, too.
 static bool clusters_take(struct reading *self, const struct apply_request *request) {
     if (!request->failure) self->run->clusters = request->answer;
     return true;
@@ -264,7 +264,8 @@ static void first_ask(struct reading *self) {
 
 bool apply_cluster_read(struct apply *run) {
     struct reading self = {.run = run};
-    // The session explains a wrong address or certificate, and remembers the host that answers.
+    // The first request goes through the session, which explains a wrong address or certificate,
+    // and remembers the host that answers.
     bool is_read = admin_ask(&run->session, "GET", "brokers/version", RT_BYTES("", 0));
     if (is_read) first_ask(&self);
     while (is_read && self.next.count) is_read = round_run(&self);

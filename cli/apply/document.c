@@ -217,7 +217,7 @@ bool apply_node_is_null(const struct apply_node *node) {
     return node->is_plain && is_one_of(node->text, words);
 }
 
-// Numbers and truth values are spelled as in JSON, so neither 010 nor `no` is one.
+// Converts a scalar. Numbers and booleans must be spelled as in JSON, so 010 and `no` stay strings.
 static json_t *scalar_value(const struct apply_node *node) {
     if (apply_node_is_null(node)) return json_null();
     json_t *value = node->is_plain ? json_loads(node->text, JSON_DECODE_ANY, NULL) : NULL;
@@ -250,7 +250,8 @@ bool apply_key_refuse(const struct apply_node *node, const char *const *known, s
                       struct apply_mistake *mistake) {
     const char *near = rt_suggested_name(node->key, known, count);
     char all[380];
-    // Without a space, as in {password:secret}, the value is part of the key.
+    // Shows the key only up to ':' or '=': without a space, as in {password:secret}, the value is
+    // part of the key.
     const size_t size = strcspn(node->key, ":=");
     const int shown = size < 80 ? (int)size + (node->key[size] != '\0') : 80;
     words_join(known, count, all, sizeof(all));
@@ -296,7 +297,8 @@ static json_t *member_value(const struct apply_node *node,
     return NULL;
 }
 
-// Here a list with `members` is one of such objects.
+// Converts a list or a map. Here a list whose shape has `members` is a list of objects with these
+// members.
 static json_t *children_value(const struct apply_node *node, const struct broker_value_shape *shape,
                               struct apply_mistake *mistake) {
     const struct broker_value_shape item = {BROKER_VALUE_OBJECT, .members = shape->members};
@@ -359,7 +361,7 @@ static void scalar_print(yaml_emitter_t *emitter, const char *text, bool is_quot
                 &event);
 }
 
-// Quotes all that a reader of YAML 1.1 or 1.2 might take for something else than a text.
+// Prints a string, quoted if a reader of YAML 1.1 or 1.2 might take it for another type.
 static void text_print(yaml_emitter_t *emitter, const char *text) {
     static const char *const words[] = {"null", "true", "false", "yes", "no",
                                         "on",   "off",  "y",     "n"};

@@ -8,7 +8,7 @@
 enum {
     APPLY_FILE_BYTES_MAX = 16 << 20,
     APPLY_DEPTH_MAX = 32,
-    // With aliases replaced by what they stand for:
+    // Limits of the document with its aliases expanded.
     APPLY_NODES_MAX = 2000000,
     APPLY_TEXT_BYTES_MAX = 64 << 20
 };

@@ -1,4 +1,5 @@
-// Between a document and its items. The sections of an item are keys beside its own members.
+// Converts between a document and its items. The sections of an item are keys beside its own
+// members.
 #include <string.h>
 
 #include "cli/apply/apply.h"
@@ -23,7 +24,7 @@ static bool has_sections(const struct apply_kind *kind) {
     return false;
 }
 
-// `kind` NULL: the top of the file.
+// Checks that the node has only known keys. `kind` is NULL for the top of the file.
 static bool keys_check(struct apply *run, const struct apply_node *node,
                        const struct apply_kind *kind) {
     enum { KEYS_MAX = 24 };
@@ -68,8 +69,9 @@ static const char *variable_find(const struct apply *run, const char *name) {
     return "";
 }
 
-// A relative path begins at the folder of the file. The errors name neither path nor variable,
-// since a password may stand there by mistake.
+// Reads a user's password from its file or variable. A relative path starts at the folder of the
+// applied file. Errors name neither path nor variable, since a password may have been put there by
+// mistake.
 static bool password_take(struct apply *run, struct apply_item *user) {
     const char *file = json_string_value(json_object_get(user->value, "passwordFile"));
     const char *variable = json_string_value(json_object_get(user->value, "passwordEnv"));
@@ -96,7 +98,8 @@ static bool password_take(struct apply *run, struct apply_item *user) {
     return !wrong || apply_mistake_note(&run->mistake, user->line, "user %s %s", user->name, wrong);
 }
 
-// Values that keep members are completed when the cluster's are known.
+// Reads one item. The value of a kind with `keeps_members` is completed later, when the cluster's
+// values are known.
 static bool item_read(struct apply *run, const struct apply_node *node,
                       const struct apply_kind *kind, const struct apply_item *parent) {
     const struct broker_value_shape *shape =
@@ -129,7 +132,7 @@ static bool sections_read(struct apply *run, const struct apply_node *node,
     for (const struct apply_node *section = node->first; section; section = section->next) {
         const struct apply_kind *kind = section_find(parent ? parent->kind : NULL, section->key);
         if (!kind) continue;
-        // An empty section prunes all of its kind, so it has to be meant.
+        // Requires an explicit [] or {}, since an empty section prunes everything of its kind.
         if (section->type != (kind->is_list ? APPLY_LIST : APPLY_MAP))
             return apply_mistake_note(&run->mistake, section->line, "'%s' must be %s", section->key,
                                       kind->is_list ? "a list; [] is an empty one"

@@ -9,7 +9,7 @@
 
 // USERS
 
-// Where a superuser has a password, one with a password must stay.
+// Checks that a superuser remains, and one with a password if one has a password now.
 static bool superuser_stays(struct apply *run) {
     const struct apply_item *lost = NULL;
     unsigned before = 0, after = 0;  // 1: there is a superuser; 2: with a password
@@ -56,8 +56,9 @@ static bool rights_stay(struct apply *run) {
     return !run->mistake.text[0];
 }
 
-// Whether a broker admits rules does not depend on the namespace, so those of a new one are tried
-// on public/default. If that cannot be asked, the real request decides.
+// Tries the edits of users and rules in a dry run. Whether a broker admits rules does not depend on
+// the namespace, so those of a new one are tried on public/default. If that is not possible, the
+// real request decides.
 static bool edits_are_admitted(struct apply *run) {
     struct apply_requests trials = {0};
     bool are_admitted = true;
@@ -84,7 +85,8 @@ static bool edits_are_admitted(struct apply *run) {
     return are_admitted;
 }
 
-// MESSAGES. This look spares a run that would fail. The brokers check again as they delete.
+// MESSAGES. This check avoids starting a run that would fail. The brokers check again as they
+// delete.
 
 static void log_ask(struct apply *run, struct apply_requests *looks, const struct apply_item *topic,
                     const char *local) {
@@ -94,7 +96,7 @@ static void log_ask(struct apply *run, struct apply_requests *looks, const struc
                       NULL);
 }
 
-// Its delayed and half messages are in other topics.
+// Requests the stats of a topic, and of the other topics that hold its delayed and half messages.
 static void topic_ask(struct apply *run, struct apply_requests *looks,
                       const struct apply_item *topic) {
     const long long count = json_integer_value(json_object_get(topic->value, "partitions"));
@@ -113,7 +115,7 @@ static bool is_zero(const json_t *count) {
     return json_is_integer(count) && json_integer_value(count) == 0;
 }
 
-// A count that is absent is not known.
+// Whether the response proves that there are no messages. An absent count proves nothing.
 static bool shows_empty(const struct apply_request *look) {
     const json_t *compacted = json_object_get(look->answer, "compactedLedger");
     if (look->item->kind == &apply_queue) return is_zero(json_object_get(look->answer, "messages"));

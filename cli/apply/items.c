@@ -52,7 +52,7 @@ static bool is_text_list(const json_t *value) {
     return json_is_string(json_array_get(value, 0));
 }
 
-// All lists of texts here are sets.
+// Here all lists of strings are treated as sets.
 rt_err apply_item_complete(struct apply *run, struct apply_item *item,
                            const struct broker_value_shape *shape, struct rt_why *why) {
     const char *name;

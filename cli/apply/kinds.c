@@ -62,8 +62,9 @@ static rt_err user_check(struct apply *run, const struct apply_item *item, struc
     return fault ? rt_why_set(why, RT_EINVAL, "%s", fault) : RT_OK;
 }
 
-// The broker hashes the passwords of a request one after the other. The last stage has a single
-// request, since no other could follow the loss of the caller's rights.
+// Adds a user edit to a request of limited size, since the broker hashes a request's passwords one
+// after the other. The last stage has a single request, since none could follow the loss of the
+// caller's rights.
 static void user_edit_add(struct apply *run, enum apply_stage stage, json_t *edit) {
     enum { EDITS_MAX = 100, LAST_EDITS_MAX = 10000 };
     struct apply_requests *requests = &run->stages[stage];
@@ -354,7 +355,7 @@ static void space_property_set(struct apply *run, const struct apply_item *item)
                     item->name, item->value);
 }
 
-// After the namespace has its new settings, and before topics lose theirs.
+// Runs after the namespace has its new settings, and before topics lose theirs.
 static void space_property_remove(struct apply *run, const struct apply_item *item) {
     apply_request_add(run, &run->stages[APPLY_TOPICS], item, "DELETE",
                       path_below(run, item, "property/"), NULL);
@@ -480,7 +481,8 @@ json_t *apply_rules_edit(const struct apply_item *item) {
                      "mosquitto", "add", item->line ? item->value : NULL);
 }
 
-// Denials are there before the grants that they limit, and go after those.
+// The stages are chosen so that denials are added before the grants that they limit, and removed
+// after them.
 static void rules_put(struct apply *run, const struct apply_item *item) {
     const char *path = rt_arena_print(&run->arena, "%s/rules", apply_item_path(run, item->parent));
     apply_request_add(run, &run->stages[item->line ? APPLY_SPACE_SETTINGS : APPLY_UNBINDING], item,

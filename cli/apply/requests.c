@@ -38,8 +38,8 @@ void apply_requests_fini(struct apply_requests *requests) {
 
 // ANSWERS
 
-// Edits of users and rules are answered with 200, and a result for each. So is an import of
-// AMQP, with a note on each object that it has left as it was.
+// Returns the failure hidden in a response with status 200. Edits of users and rules get a result
+// for each edit, and an AMQP import gets a note on each object that it has left unchanged.
 static const char *edit_failure(struct apply *run, const struct apply_request *request) {
     for (size_t i = 0; i < json_array_size(request->body); i++) {
         const char *reason = rt_json_text_of(json_array_get(request->answer, i), "reason");
@@ -156,8 +156,8 @@ static bool are_all_answered(const struct apply_requests *requests) {
     return true;
 }
 
-// A value may be refused until another one is set, as a quota is until retention has grown. So
-// refused requests are repeated while others succeed.
+// Repeats refused requests as long as others succeed, since a value may be refused until another
+// one is set, as a quota is until retention has grown.
 bool apply_stage_send(struct apply *run, struct apply_requests *stage) {
     size_t failures = stage->count, shown = 0;
     for (size_t round = 0, before = SIZE_MAX; failures && failures < before && round < ROUNDS_MAX;

@@ -14,7 +14,7 @@
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
-// Behind a load balancer, a broker may not have seen the run yet.
+// Behind a load balancer, a broker may not have seen the run yet, so polling goes on for UNSEEN_MS.
 enum { POLL_FIRST_MS = 20, PROGRESS_MS = 2000, UNSEEN_MS = 5000 };
 // Polled because the backup runs in a broker, whose REST API has no call that waits.
 enum { POLL_MS = 500 };
@@ -129,7 +129,8 @@ static int follow(struct admin_session *session, const struct backup_flags *flag
     return CLI_FAILED;
 }
 
-// The key may come from the environment or a context, and the cluster may be the primary by now.
+// Stops sending the standby's token if the cluster is not a standby. The key may come from the
+// environment or a context, and the cluster may be the primary by now.
 static bool key_drop_if_serving(struct admin_session *session) {
     json_t *status = NULL;
     if (!session->own_headers) return true;

@@ -14,7 +14,7 @@
 #include "runtime/real/real.h"
 #include "runtime/text/time_text.h"
 
-// The listing shows whether the place is right, so it does not try for long.
+// The listing has a short timeout, since it is what shows whether the location is right.
 enum { PROGRESS_S = 2, LISTING_TIMEOUT_MS = 2000 };
 
 struct check_flags {
@@ -180,7 +180,8 @@ static int number_compare(const void *one, const void *other) {
     return (a->number > b->number) - (a->number < b->number);
 }
 
-// The place lists by instance, which `verify` relies on. A backup's number is its time.
+// Sorts the backups by number, which is their time. The original listing is by instance, which
+// `verify` relies on.
 static void listing_sort(struct check *self) {
     const size_t count = self->listing.count;
     struct backup_object *objects = rt_arena_zero(&self->arena, count + 1, sizeof(*objects));
@@ -234,7 +235,8 @@ static rt_err flags_check(struct check *self, struct rt_why *why) {
     return err ? rt_why_prefix(why, err, "--from") : RT_OK;
 }
 
-// Takes the place from the cluster. Returns an exit status, after printing any error.
+// Asks the cluster for the location of its backups. Returns an exit status, after printing any
+// error.
 static int place_ask(struct check *self) {
     struct admin_session session;
     struct rt_why why = {"the cluster names no geminga.backupUrl"};

@@ -93,7 +93,8 @@ static rt_err member_check(struct run *run, const struct cli_call *call) {
     return err ? rt_why_set(&run->why, err, "correct %s", run->flags.meta_config) : RT_OK;
 }
 
-// An import may replace one that no server has used. A restore replaces only an unfinished one.
+// Checks for an earlier import in the data directory. An import may replace one that no server has
+// used, but a restore replaces only an unfinished one.
 static rt_err earlier_check(struct run *run) {
     const char *path = run->target.data_dir;
     bool is_imported = false;
@@ -142,7 +143,8 @@ static rt_err fetch_now(struct run *run) {
     return run->err;
 }
 
-// The mark keeps a server from starting empty after a kill.
+// Marks the data directory before it fetches, so that a server does not start empty after the
+// command is killed.
 static rt_err marked_fetch_now(struct run *run) {
     const char *mark = rt_arena_print(&run->arena, "%s/" META_MARK_IMPORTING, run->target.data_dir);
     rt_err err = rt_dir_create_now(run->machine, mark, &run->why);

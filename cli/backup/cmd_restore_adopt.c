@@ -1,5 +1,5 @@
 // `geminga restore adopt`: a copy of a cluster takes the place of its original. `geminga restore
-// finish`: it has all its subscriptions again.
+// finish`: declares that the copy has all its subscriptions again.
 #include <stdio.h>
 
 #include "cli/admin/admin_session.h"

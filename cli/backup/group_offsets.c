@@ -108,7 +108,8 @@ static rt_err offsets_need(struct opened_backup *backup, enum broker_mirror_fami
     return err;
 }
 
-// A mirror that is itself from a backup proves no commit, so its offset is only lowered.
+// Sets a mirror's offset. A mirror that is itself from a backup proves no commit, so its offset may
+// only be lowered.
 static void offset_set(struct proto_ml_acks *state, int64_t offset, struct rt_arena *arena) {
     struct proto_ml_number *numbers = rt_arena_zero(arena, state->property_count, sizeof(*numbers));
     bool is_restored = false;

@@ -223,7 +223,8 @@ static rt_err damaged(struct opened_backup *self, const char *path) {
     return rt_why_set(&self->why, RT_ECORRUPT, "%s is missing or damaged in the backup", path);
 }
 
-// The gap behind the last ledger of a page may be known to the directory only.
+// Marks the row as followed by a gap. A gap after the last ledger of a page may be recorded only in
+// the directory.
 static void gap_mark(struct proto_ml_ledger *row, struct rt_arena *arena) {
     if (broker_page_summarize(row, 1, arena).before_gap >= 0) return;
     struct proto_ml_property *all = rt_arena_zero(arena, row->property_count + 1, sizeof(*all));

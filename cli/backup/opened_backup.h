@@ -43,7 +43,7 @@ struct opened_backup {
     rt_err err;
 };
 
-// It must be closed also after an error.
+// Opens the backup. It must be closed even after an error.
 rt_err opened_backup_open(struct opened_backup *self, struct rt_machine *machine);
 void opened_backup_close(struct opened_backup *self);
 
@@ -61,8 +61,8 @@ rt_err opened_backup_cursor(struct opened_backup *self, const struct opened_node
                             struct proto_ml_acks *state);
 // Returns the ledger with the result of a compaction that this state of a cursor names; -1: none.
 int64_t opened_backup_compacted(const struct proto_ml_acks *state);
-// Finds a ledger that is whole and has at least so many entries. With 0, a ledger that the backup
-// lacks counts as empty.
+// Finds a ledger that is complete and has at least `entries_min` entries. With 0, a ledger that the
+// backup lacks counts as empty.
 rt_err opened_backup_ledger(struct opened_backup *self, int64_t id, int64_t entries_min,
                             struct backup_ledger *ledger);
 // Reads a piece into the arena.

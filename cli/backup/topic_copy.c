@@ -101,7 +101,8 @@ static rt_err cursors_read(struct run *run, struct part *part, const char *path)
     return err;
 }
 
-// A log without ledgers gets an empty one, in front of which its positions lie.
+// A log without ledgers gets an empty one with the highest id, so that all its positions lie before
+// that ledger.
 static rt_err ledgers_check(struct run *run, struct part *part) {
     struct proto_ml_info *info = &part->info;
     if (!info->ledger_count) {
@@ -262,7 +263,8 @@ static rt_err ledger_copy(struct run *run, const struct part *part, const char *
 
 // CLAIMS
 
-// A mark begins with the id of its backup, which is a time.
+// Refuses to restore over an existing topic. Its mark begins with the id of its backup, which is a
+// time.
 static rt_err existence_refuse(struct run *run, const char *mark) {
     char time[RT_TIME_TEXT_SIZE];
     const char *rest = strchr(mark, ' ');
@@ -288,7 +290,8 @@ static rt_err parts_claim(struct run *run, bool is_dry_run) {
     return RT_OK;
 }
 
-// Without their partitioned topic the claims would only be in the way of another one.
+// Releases the claims: without their partitioned topic they would only block another topic of that
+// name.
 static void claims_give_up(struct run *run) {
     const struct rt_why why = run->backup->why;
     for (struct part *part = run->parts; part < run->parts + run->count; part++) {
@@ -344,7 +347,8 @@ static rt_err schema_copy(struct run *run, const struct part *part) {
     return message_put(run, part, "schema", "", &proto_schema_locator_message, &locator);
 }
 
-// They come before the messages, which a shorter retention would delete at the first load.
+// Copies the policies. They go before the messages, which a shorter retention would delete at the
+// first load.
 static rt_err policies_copy(struct run *run, const struct part *part) {
     if (!json_object_size(run->copy->policies)) return RT_OK;
     json_t *body = record_request(part, "policies", "", RT_BYTES(NULL, 0));

@@ -99,7 +99,8 @@ static rt_err entry_take(void *context, struct rt_bytes entry) {
     return err;
 }
 
-// A record that has not been moved to the events counts instead of them (migration.h).
+// Reads the policy records that have not been moved to the events. They take precedence over the
+// events (migration.h).
 static rt_err records_read(struct reading *self, const char *space, bool is_global) {
     const char *folder = rt_arena_print(&self->arena, RECORDS_ROOT "%s/%s/persistent/",
                                         is_global ? "global" : "local", space);
@@ -136,7 +137,7 @@ rt_err opened_backup_policies(struct opened_backup *backup, const char *space, j
         json_object_foreach(self.scopes[scope], topic, own) {
             json_t *merged = topic_policies_merge(json_object_get(self.scopes[0], topic),
                                                   json_object_get(self.scopes[1], topic));
-            // These two name other clusters and other topics.
+            // Drops the policies that name other clusters and other topics.
             json_object_del(merged, "replicationClusters");
             json_object_del(merged, "shadowTopics");
             json_object_set_new(policies, topic, merged);

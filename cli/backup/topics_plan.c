@@ -11,7 +11,7 @@ static json_int_t number_of(const json_t *ledger, const char *key) {
     return json_is_integer(value) ? json_integer_value(value) : -1;
 }
 
-// By ledger; of its attempts the best comes first.
+// Orders attempts by ledger, and within a ledger puts the best first.
 static int attempt_compare(const void *one, const void *other) {
     static const struct {
         const char *name;
@@ -39,8 +39,8 @@ static json_t *attempts_choose(const json_t *found) {
     return chosen;
 }
 
-// Offsets never fall. So a ledger in front of such a step belongs to a deleted topic of the same
-// name. Returns the index of the first ledger of the last topic.
+// Returns the index of the first ledger of the newest topic of this name. Offsets never decrease,
+// so the ledgers before a drop in offsets belong to a deleted topic.
 static size_t last_topic_find(const json_t *chosen) {
     json_int_t end = -1;
     size_t first = 0;

@@ -86,8 +86,8 @@ static void on_done(struct drain *drain, rt_err err) {
     call_end(call);
 }
 
-// A process that only waits for the metadata service is ended with an error. The drain itself goes
-// on without it.
+// Ends the command with an error if the metadata service has been unreachable for the timeout. The
+// drain itself goes on without the command.
 static void limit_fire(struct rt_timer *timer) {
     struct call *call = rt_container_of(timer, struct call, limit);
     uint64_t timeout_ns = call->tool->flags.timeout_ms * RT_NS_PER_MS, since_ns = 0;
@@ -145,7 +145,7 @@ static int run_drain(struct bookie_tool *tool) {
     rt_post(tool->machine->loops[0], &call->start);
     rt_latch_wait(call->ended);
     if (call->err) {
-        // Requests may still wait for the metadata service, so the rest is left to the system.
+        // Exits without cleaning up, since requests may still wait for the metadata service.
         bookie_tool_fail(tool, "%s", call->why.text);
         quick_exit(CLI_FAILED);
     }

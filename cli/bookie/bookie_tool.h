@@ -75,7 +75,8 @@ struct bookie_tool {
     const char **arguments;  // arguments that are not flags; their number was checked
     size_t argument_count;
     struct bookie_config config;
-    // Of a command that uses the disks: the bookie's shards, and the directories of one of them.
+    // For a command that uses the disks: the bookie's shards, and the directories of the selected
+    // one.
     struct bookie_shard_rule rule;
     const char *damaged_cookie;  // a directory; NULL: none
     unsigned shard_index;

@@ -37,7 +37,7 @@ static const struct bookie_store_watermark *watermark_of(const struct verificati
     return v->watermarks.has_store ? &v->watermarks.store : NULL;
 }
 
-// LEDGER FILES. A walk misses extents behind a damaged header, and also meets extents that were
+// LEDGER FILES. A walk misses extents after a damaged header, and also meets extents that were
 // repaired. So a walk only finds suspect files, and the index says what is damaged in them.
 
 struct suspicion {
@@ -72,7 +72,7 @@ static void file_walk(struct verification *v, const struct bookie_view_file *fil
         damage_show(v, file->path, file->record.size, why.text);
 }
 
-// Notes each extent of the index with the suspicion of its file. Returns false if a part of the
+// Adds each extent in the index to the `suspicion` of its file. Returns false if a part of the
 // index cannot be read.
 static bool locations_collect(const struct bookie_view *view, struct suspicion *suspicions) {
     struct rt_kv_iter *iter = rt_kv_iter_new(view->kv, NULL, BOOKIE_COLUMN_EXTENTS);
@@ -131,8 +131,8 @@ static void files_verify(struct verification *v) {
     rt_free(suspicions);
 }
 
-// WITHOUT AN INDEX. A damaged one may lack files and their ends, and name files that were deleted.
-// So the files in the directories are checked by their own checksums.
+// WITHOUT AN INDEX. A damaged index may lack files and their ends, and name files that were
+// deleted. So the files in the directories are checked by their own checksums.
 
 static bool is_blank_from(struct bookie_extent_scan *walk, uint64_t at) {
     static const uint8_t zeroes[RT_FILE_ALIGN];
@@ -193,7 +193,8 @@ static void bare_directory_verify(struct verification *v, const char *directory)
 
 // JOURNALS
 
-// The mark of a damaged index may name a segment that was deleted since.
+// Checks one journal. Without a sound index it starts at the journal's beginning, since the mark of
+// a damaged index may name a segment that was deleted since.
 static void journal_verify(struct verification *v, unsigned index, bool has_index) {
     const struct bookie_state *state = &v->view.state;
     const char *directory = v->tool->shard.journal_dirs[index];
@@ -291,8 +292,9 @@ static void extent_show(const struct bookie_tool *tool, const struct bookie_exte
     if (tool->flags.entries && !err) items_show(walk);
 }
 
-// Shards use the same names of files: "shard-2/NAME" and "DIRECTORY/shard-2/current/NAME" are of
-// shard 2, and a path without such a folder at its end is of shard 0.
+// Returns the shard of a file from its path, since shards use the same file names: "shard-2/NAME"
+// and "DIRECTORY/shard-2/current/NAME" are of shard 2, and a path without such a folder at its end
+// is of shard 0.
 static unsigned shard_of_path(const char *path) {
     struct rt_bytes rest = rt_bytes_of(path), folder = {0};
     for (struct rt_bytes part = proto_text_take(&rest, '/'); rest.size;

@@ -103,7 +103,7 @@ struct process {
     uint64_t pause_ns;
 };
 
-// A step that is under way is repeated by the next keeper.
+// Exits at once. The next `geminga keeper` repeats a step that was under way.
 static void on_stop(struct rt_signals *signals, int number) {
     (void)signals;
     rt_log_info(command_name, "stopped signal=%d", number);

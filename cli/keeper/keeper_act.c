@@ -12,13 +12,14 @@ static void say(struct keeper_view *view, const char *status) {
     struct rt_why why = {{0}};
     if (strcmp(status, view->set.status) == 0) return;
     rt_log_info("keeper", "%s: %s", view->set_name, status);
-    // The next round shows it if the object has changed meanwhile.
+    // If the object has changed meanwhile, the next round shows the status.
     rt_err err = keeper_set_patch(view, KEEPER_STATUS, status, 0, &why);
     if (err && err != RT_EAGAIN)
         rt_log_warn("keeper", "the state cannot be shown reason=\"%s\"", why.text);
 }
 
-// ACTIONS. RT_EAGAIN, RT_EBUSY: not complete yet, `why` says what is missing.
+// ACTIONS. They return RT_EAGAIN or RT_EBUSY while they are not complete; `why` then says what is
+// missing.
 
 static void claim_path(const struct keeper_view *view, const json_t *claim,
                        char path[KEEPER_PATH_SIZE]) {
@@ -26,8 +27,8 @@ static void claim_path(const struct keeper_view *view, const json_t *claim,
              view->options->namespace, keeper_text(claim, "metadata", "name", NULL));
 }
 
-// The empty patch fails if the StatefulSet has changed since it was read: the server may be back,
-// and claims of the same names in use again.
+// Deletes a server's volume claims. An empty patch first checks that the StatefulSet has not
+// changed since it was read: the server may be back, and claims of the same names in use again.
 static rt_err claims_free(struct keeper_view *view, int server, struct rt_why *why) {
     const json_t *claims = json_object_get(view->claims, "items");
     rt_err err = keeper_set_patch(view, NULL, NULL, 0, why);
@@ -97,7 +98,8 @@ static rt_err server_leave(struct keeper_view *view, int server, struct rt_why *
     return rt_why_set(why, RT_EAGAIN, "%" PRIu64 " ledgers are left", drain->ledgers);
 }
 
-// What was read of the members may be old, so the leader confirms that the server is none.
+// Permits the scale-down. The list of members that was read may be stale, so the metadata leader
+// first confirms that the server is no longer a member.
 static rt_err scale_allow(struct keeper_view *view, int replicas, struct rt_why *why) {
     char value[48];
     rt_err err = view->has_bookies ? RT_OK : keeper_member_change(view, replicas, false, why);

@@ -24,8 +24,9 @@ rt_err keeper_api_init(struct keeper_api *api, struct rt_machine *machine, const
 #define KEEPER_APPLY "APPLY"  // as a method: PATCH with server-side apply
 
 // `body` may be NULL and is released; it is sent as a merge patch. With RT_OK the caller releases
-// *answer. RT_ENOTFOUND, RT_EAGAIN: the object has changed meanwhile. RT_EACCESS. RT_EREFUSED:
-// `why` has the reason of the API. Other errors: there was no usable answer.
+// *answer. Fails with RT_ENOTFOUND, RT_EACCESS, RT_EAGAIN if the object has changed meanwhile, or
+// RT_EREFUSED with the API's reason in `why`. Any other error means that there was no usable
+// response.
 rt_err keeper_api_call(struct keeper_api *api, const char *method, const char *path, json_t *body,
                        json_t **answer, struct rt_why *why);
 
@@ -36,8 +37,8 @@ rt_err keeper_secret_fill(struct keeper_api *api, const char *space, const char 
 // Returns a new value for the data of a secret.
 json_t *keeper_secret_value(struct rt_bytes content);
 
-// Asks a metadata server at host:port, with the token in the file; "": without one. `status` is
-// that of HTTP.
+// Sends a request to a metadata server at host:port, with the token in `token_file`, or none if
+// that is "". `status` gets the HTTP status.
 rt_err keeper_metadata_call(struct keeper_api *api, const char *server, const char *token_file,
                             const char *method, const char *path, int *status, json_t **answer,
                             struct rt_why *why);

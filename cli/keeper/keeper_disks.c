@@ -40,7 +40,8 @@ static rt_err disk_read(struct keeper_view *view, int bookie, struct keeper_disk
     return err;
 }
 
-// A number that is needed for a moment only, such as during a compaction, changes nothing.
+// Whether a change of the number of bookies has been needed for disk_delay_s. A brief need, such as
+// during a compaction, changes nothing.
 static bool is_lasting(struct keeper_view *view, bool is_needed) {
     uint64_t now = rt_loop_clock(rt_machine_loop(view->api->machine, 0));
     if (!is_needed) view->disks_since_ns = 0;

@@ -107,7 +107,7 @@ static rt_err record_call(struct keeper_ledgers *ledgers, struct record_call *re
     return err ? rt_why_set(why, err, "%s: %s", record->path, rt_err_text(err)) : RT_OK;
 }
 
-// The first call brings everything that was committed so far to the server that is asked.
+// The first call syncs the server that is asked with everything committed so far.
 rt_err keeper_cookies(struct keeper_ledgers *ledgers, struct rt_arena *arena,
                       const struct rt_bytes **names, size_t *count, struct rt_why *why) {
     char path[512];

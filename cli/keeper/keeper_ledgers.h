@@ -29,10 +29,11 @@ struct keeper_drain {
 rt_err keeper_drain(struct keeper_ledgers *ledgers, const char *bookie, enum drain_action action,
                     struct keeper_drain *drain, struct rt_why *why);
 
-// Deletes the cookie of a stopped bookie. RT_EBUSY: it runs, or ledgers name it; `why` says which.
+// Deletes the cookie of a stopped bookie. Fails with RT_EBUSY if it runs, or ledgers name it; `why`
+// says which.
 rt_err keeper_decommission(struct keeper_ledgers *ledgers, const char *bookie, struct rt_why *why);
 
-// Writes the rack of a bookie into the record at /bookies, if it is another one there.
+// Writes the rack of a bookie into the record at /bookies, unless the record has that rack already.
 rt_err keeper_rack_set(struct keeper_ledgers *ledgers, const char *bookie, const char *rack,
                        struct rt_why *why);
 

@@ -8,9 +8,10 @@
 
 enum { TOKEN_WORDS = 4 };
 
-// A StatefulSet that is created without spec.replicas has one pod, which is no majority. Its server
-// says how many servers have data. A server without data says nothing, and all wanted ones may
-// start. More than those with data must not start at once: they could found a second cluster.
+// Finds how many metadata servers to start. A StatefulSet that is created without spec.replicas has
+// one pod, which is no majority. Its server reports how many servers have data; if it has none
+// itself, all wanted ones may start. Otherwise no more than those with data may start at once,
+// since they could found a second cluster.
 static rt_err founders_count(struct keeper_view *view, int *count, struct rt_why *why) {
     char server[RT_HTTP_ADDRESS_SIZE];
     const char *line = view->options->metadata_address;

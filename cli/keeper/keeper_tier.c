@@ -71,8 +71,8 @@ static rt_err drain_read(struct keeper_view *view, struct rt_why *why) {
     return err;
 }
 
-// A pod can be removed without the keeper, such as by `helm rollback`. Then its bookie may be
-// needed.
+// Checks for a pod that was removed without the keeper, such as by `helm rollback`, since its
+// bookie may still be needed.
 static rt_err removed_read(struct keeper_view *view, struct rt_why *why) {
     struct keeper_tier *tier = &view->tier;
     struct keeper_drain drain;
@@ -114,8 +114,8 @@ static rt_err members_read(struct keeper_view *view, struct rt_why *why) {
         if (number >= view->tier.replicas && !keeper_has_address(&view->set, (int)number, address))
             err = rt_why_set(why, RT_EBUSY, "member %d is no pod of it and must stay: %s",
                              (int)number + 1, address);
-        // A wanted server is a member when it has a vote. One that is to leave must be removed
-        // completely.
+        // A wanted server counts as a member once it has a vote. One that is to leave counts until
+        // it is removed completely.
         bool votes = strcmp(keeper_text(member, "role", NULL), "participant") == 0;
         view->tier.servers[number].is_member = votes || number >= view->tier.wanted;
     }
@@ -177,7 +177,8 @@ static rt_err zone_find(struct keeper_view *view, const json_t *pod, char zone[K
     return err;
 }
 
-// Writes the name of a pod's server in the record of racks. False: the pod has none.
+// Writes to `name` the name that a pod's server has in the record of racks. Returns false if the
+// pod has none.
 typedef bool server_name_fn(const struct keeper_view *view, const char *pod,
                             char name[KEEPER_PATH_SIZE]);
 

@@ -20,7 +20,7 @@ struct keeper_options {
     char *broker_domain;       // a broker's host is POD.DOMAIN
     bool sets_racks;
     uint64_t interval_ms;
-    // The number of bookies by the use of their disks; most 0: off.
+    // Limits for scaling the bookies by disk usage; `bookies_most` 0: off.
     int64_t bookies_least, bookies_most, disk_high_percent, disk_low_percent, bookie_http_port;
     uint64_t disk_delay_s;
 };
@@ -45,7 +45,7 @@ struct keeper_view {
     uint32_t racks_written, broker_racks_written;  // checksums of the placements written last
 };
 
-// Reads everything anew. An error: the tier must not be changed now.
+// Reads everything anew. After an error the tier must not be changed now.
 rt_err keeper_view_read(struct keeper_view *view, struct rt_why *why);
 // Writes the zones of nodes as the racks of new and moved bookies and brokers.
 rt_err keeper_racks_write(struct keeper_view *view, struct rt_why *why);
@@ -53,12 +53,12 @@ rt_err keeper_racks_write(struct keeper_view *view, struct rt_why *why);
 // Enlarges volumes as the StatefulSet's annotation asks.
 rt_err keeper_volumes_grow(struct keeper_view *view, struct rt_why *why);
 
-// PUT (join) or DELETE (leave) one metadata server. RT_EAGAIN: repeat it; `why` has the step that
-// is being done.
+// Adds (PUT) or removes (DELETE) one metadata server. Returns RT_EAGAIN if the call has to be
+// repeated; `why` then names the step under way.
 rt_err keeper_member_change(struct keeper_view *view, int server, bool joins, struct rt_why *why);
 
-// Changes the StatefulSet. An empty value removes the annotation; NULL: none is changed. `replicas`
-// 0: they stay.
+// Patches the StatefulSet. An empty value removes the annotation, and with NULL no annotation
+// changes. With `replicas` 0 their number stays.
 rt_err keeper_set_patch(struct keeper_view *view, const char *annotation, const char *value,
                         int replicas, struct rt_why *why);
 // Makes the keeper an owner of spec.replicas. The number then stays if Helm leaves the field out.
@@ -73,7 +73,8 @@ rt_err keeper_token_make(struct keeper_api *api, const struct keeper_options *op
 rt_err keeper_number_patch(struct keeper_view *view, const char *annotation, int number,
                            struct rt_why *why);
 
-// Replaces the wanted number of bookies by that of the disks, if there are limits for it.
+// Replaces the wanted number of bookies by the one derived from disk usage, if there are limits for
+// it.
 void keeper_disks_apply(struct keeper_view *view);
 // Changes the wanted number of bookies by the use of their disks. To be called when the tier is
 // complete.

@@ -272,7 +272,8 @@ static void on_txn_ended(struct pulsar_txn *txn, bool has_ended) {
     client_consumer_close(consume->consumer, &consume->closed);
 }
 
-// A message that arrives ends the pause. The promised one may be delayed, or held back.
+// Asks again after a pause, since the announced message may be delayed or held back. A message that
+// arrives ends the pause.
 static void more_known(struct client_more *more, client_result result, bool has_more) {
     // Polled because the broker does not report that a promised message will not come.
     enum { MORE_POLL_MS = 20 };
@@ -294,7 +295,8 @@ static void message_show(struct consume *consume, const struct client_message *m
     consume->unflushed[consume->unflushed_count++] = message->id;
 }
 
-// With --rate, computes when the next message is due, so that a pause is not followed by a burst.
+// Whether it is too early for the next message under --rate. Counts from the last message, so that
+// a pause is not followed by a burst.
 static bool is_early(struct consume *consume) {
     uint64_t now = rt_loop_now(consume->run.loop);
     if (consume->rate <= 0) return false;
@@ -400,7 +402,8 @@ static bool reader_prepare(struct consume *consume) {
     const char *start = config->start[0] ? config->start : searches ? "earliest" : "latest";
     if (config->count < 0) config->count = searches ? 0 : 1;
     config->stops_at_end |= searches && strcmp(start, "latest") != 0;
-    // --since does not seek: the broker's binary search passes over messages if times do not rise.
+    // --since does not seek, since the broker's binary search misses messages if their times do not
+    // ascend.
     consume->is_seeking = message_time_parse(start, now_ms, &consume->start_ms);
     if (message_id_parse(consume->is_seeking ? "earliest" : start, &consume->start)) return true;
     pulsar_complain(consume->name,

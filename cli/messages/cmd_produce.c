@@ -260,7 +260,8 @@ static void sent(struct client_send *send, client_result result, const struct cl
         finish(produce);
 }
 
-// The earlier messages may be stored, so their results belong to the count.
+// Stops sending, but waits for the results of earlier messages: they may be stored, and belong in
+// the count.
 static void sending_stop(struct produce *produce) {
     produce->is_stopped = true;
     if (produce->ended == produce->sent) finish(produce);
@@ -331,8 +332,9 @@ static void on_room(struct client_producer_owner *owner) {
     send_more(rt_container_of(owner, struct produce, owner));
 }
 
-// Kafka's clients hash keys in other ways than Pulsar's, so a key stays in its partition only if
-// that is kept. Returns false after printing an error.
+// Chooses how messages are routed to partitions. Kafka's clients hash keys differently from
+// Pulsar's, so a key stays in its partition only if the partitions are kept. Returns false after
+// printing an error.
 static bool partitioning_choose(struct produce *produce) {
     uint32_t from = produce->json_files.partitions;
     uint32_t to = client_producer_partitions(produce->producer);
@@ -474,7 +476,7 @@ static size_t values_list(const struct cli_call *call, struct pulsar_short flag,
     return last[0] != '\0';
 }
 
-// For an option that is a list with commas.
+// Joins the values of a repeated flag with commas, for an option that is a list.
 static void values_join(const struct cli_call *call, struct pulsar_short flag, char **option,
                         struct rt_arena *arena) {
     const char **values;

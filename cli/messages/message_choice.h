@@ -16,12 +16,13 @@ struct message_choice {
     uint64_t since_ms, until_ms;
     struct rt_bytes key, text;  // borrowed from the conditions
     int64_t offset;             // -1: any
-    // Messages without a stored offset that may lie at or behind `offset`: in all, and by topic.
+    // Counts of messages without a stored offset that may lie at or after `offset`: in total, and
+    // by topic.
     uint64_t unjudged;
     json_t *unjudged_by_topic;
 };
 
-// RT_EINVAL: `why` names the flag that is wrong.
+// Parses the conditions. Fails with RT_EINVAL, and `why` then names the flag that is wrong.
 rt_err message_choice_read(const struct message_conditions *conditions, uint64_t now_ms,
                            struct message_choice *choice, struct rt_why *why);
 void message_choice_fini(struct message_choice *choice);

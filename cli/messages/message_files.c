@@ -12,7 +12,7 @@ enum { LINE_MIB_MAX = 512, BLOCK_SIZE = 64 << 10 };
 
 static const char command_name[] = "produce";
 
-// Reads a line without its line feed. RT_ENOTFOUND: the file has ended.
+// Reads a line without its line feed. Returns RT_ENOTFOUND at the end of the file.
 static rt_err line_read(struct message_files *files, FILE *file) {
     struct rt_buf *line = &files->line;
     rt_buf_clear(line);
@@ -40,7 +40,8 @@ static struct rt_bytes line_trimmed(const struct rt_buf *line) {
     return text;
 }
 
-// Reads the next message of a file and counts the lines. RT_ENOTFOUND: the file has ended.
+// Reads the next message of a file and counts the lines. Returns RT_ENOTFOUND at the end of the
+// file.
 static rt_err message_read(struct message_files *files, FILE *file, uint64_t *line_number,
                            struct rt_why *why) {
     rt_err err = RT_OK;

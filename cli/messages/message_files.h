@@ -22,8 +22,8 @@ struct message_files {
 
 // Checks and counts the messages of a file; "-" is stdin. Returns false after printing an error.
 bool message_files_add(struct message_files *files, const char *path);
-// Returns the next message, valid until the next call. The first one follows the last one.
-// Returns NULL after printing an error, if a file has changed since it was checked.
+// Returns the next message, valid until the next call. After the last one it starts again with the
+// first. Returns NULL after printing an error, if a file has changed since it was checked.
 const struct client_payload *message_files_next(struct message_files *files);
 void message_files_fini(struct message_files *files);
 

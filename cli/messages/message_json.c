@@ -14,7 +14,8 @@ enum { USUAL_MEMBERS_SIZE = 512 };  // of a line without its content
 
 // WRITING
 
-// zk_json_pair() sets null for bytes without memory, but an empty text is not a null value.
+// Gives empty bytes a pointer, since zk_json_pair() writes null for bytes without one, and an empty
+// text is not null.
 static struct rt_bytes or_empty(struct rt_bytes bytes) {
     return bytes.size ? bytes : RT_BYTES_LITERAL("");
 }
@@ -282,8 +283,9 @@ static rt_err object_decode(const struct decoding *decoding, struct client_paylo
     return err;
 }
 
-// Of a member that occurs twice one would be lost. Such a line passes only if it has
-// propertiesBase64, since `properties` is then written with repeated names, and is not read.
+// Parses a line, and rejects duplicate members, since one of them would be lost. They pass only if
+// the line has propertiesBase64, since `properties` is then written with repeated names, and is not
+// read.
 static json_t *line_parse(struct rt_bytes line, json_error_t *error) {
     enum { FLAGS = JSON_ALLOW_NUL | JSON_DECODE_ANY };
     json_t *value = rt_json_load(line, FLAGS | JSON_REJECT_DUPLICATES, error);

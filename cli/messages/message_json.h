@@ -18,7 +18,8 @@
 
 // Appends the line without a line feed. `offset` is Kafka's; -1: there is none.
 void message_json_encode(const struct client_message *message, int64_t offset, struct rt_buf *out);
-// The memory of `payload` is in the arena. RT_EINVAL: `why` says what is wrong with the line.
+// Decodes a line into `payload`, whose memory is in the arena. Fails with RT_EINVAL, and `why` then
+// says what is wrong.
 rt_err message_json_decode(struct rt_bytes line, struct rt_arena *arena,
                            struct client_payload *payload, struct rt_why *why);
 

@@ -1,5 +1,4 @@
-// The transaction of a command that sends or consumes messages, and the messages for people if it
-// fails.
+// The transaction of a command that sends or consumes messages, and the error texts if it fails.
 #ifndef GEMINGA_CLI_MESSAGES_TRANSACTION_RUN_H
 #define GEMINGA_CLI_MESSAGES_TRANSACTION_RUN_H
 
@@ -17,7 +16,7 @@ struct pulsar_txn {
 };
 
 void pulsar_txn_begin(struct pulsar_txn *self, struct client *client, uint64_t timeout_ms);
-// Also while it begins; then `begun` is not called.
+// Ends the transaction, even while it is beginning; `begun` is not called then.
 void pulsar_txn_end(struct pulsar_txn *self, bool commits);
 
 #endif

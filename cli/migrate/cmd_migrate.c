@@ -39,7 +39,8 @@ static const struct rt_option options[] = {
 static const struct rt_option_table table = {
     .name = "migrate plan", .options = options, .count = sizeof(options) / sizeof(options[0])};
 
-// Pulsar's folder has a proxy.conf in clusters without a proxy, too.
+// Does not pick up proxy.conf by default, since Pulsar's folder has one even in clusters without a
+// proxy.
 static void files_choose(struct plan *plan, const struct plan_config *config) {
     static const char *const names[PLAN_TIERS] = {[PLAN_BROKER] = "broker.conf",
                                                   [PLAN_BOOKIE] = "bookkeeper.conf",

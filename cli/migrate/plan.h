@@ -49,7 +49,8 @@ bool plan_is_clear(const struct plan *plan);  // no obstacle, and everything was
 void plan_print(const struct plan *plan);
 json_t *plan_json(const struct plan *plan);
 
-// The stages, in this order. The first returns false, after an error, if no broker answers.
+// The stages, in this order. plan_ask_broker prints an error and returns false if no broker
+// answers.
 bool plan_ask_broker(struct plan *plan, struct admin_session *session);
 void plan_read_metadata(struct plan *plan);
 // Leaves threads running and signals blocked, so the process has to end with quick_exit.

@@ -46,7 +46,8 @@ static bool has_items_of(const char *list, const char *other) {
     return true;
 }
 
-// Java prints the items of a set in any order.
+// Whether the value is the key's default, compared as a set: Java prints the items of a set in any
+// order.
 static bool is_default_set(const char *key, const char *value) {
     for (const struct rt_option_table *table = &broker_options; table; table = table->more) {
         for (size_t i = 0; i < table->foreign_count; i++) {

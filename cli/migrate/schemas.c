@@ -55,7 +55,8 @@ struct copy {
 
 // REQUESTS
 
-// Takes `body`, which may be NULL. With `may_lack`, 404 is a success without an answer.
+// Sends a request, and takes over `body`, which may be NULL. With `may_lack`, 404 is a success
+// without an answer.
 static bool ask(struct copy *self, const char *method, const char *path, json_t *body,
                 bool may_lack) {
     struct admin_session *session = &self->session;
@@ -72,7 +73,7 @@ static bool ask(struct copy *self, const char *method, const char *path, json_t 
     if (!rt_json_parse(RT_BYTES(session->body, session->body_size), &self->answer, NULL) &&
         session->status == 200)
         return true;
-    // As JSON, since the text is another server's.
+    // Prints the message as JSON, since it is text from another server.
     rt_json_print(json_object_get(self->answer, "message"), &text);
     pulsar_complain(command_name, "%s: %s %s is answered with %d: %.*s", session->answer.server,
                     method, target, session->status, (int)text.size, (const char *)text.data);
@@ -159,7 +160,7 @@ static bool subject_read(struct copy *self, const json_t *subject) {
            mode_read(self, name);
 }
 
-// Reads the subjects behind the subjects in `seen`, as many as the registry lists.
+// Reads the next page of subjects, which follows those in `seen`.
 static bool page_read(struct copy *self, json_t *seen) {
     const char *path =
         rt_arena_print(&self->arena, "subjects?deleted=true&offset=%zu", json_object_size(seen));
@@ -178,7 +179,8 @@ static bool page_read(struct copy *self, json_t *seen) {
     return is_read;
 }
 
-// Some registries cut a long list without a sign, and others ignore the offset.
+// Reads pages until no new subject comes: some registries silently cut a long list, and others
+// ignore the offset.
 static bool source_read(struct copy *self) {
     json_t *seen = self->subjects;
     bool is_read = level_read(self, "config");
@@ -191,7 +193,7 @@ static bool source_read(struct copy *self) {
 
 // WRITING
 
-// Its references go first.
+// Imports a version of a schema, after the versions that it references.
 static bool version_import(struct copy *self, const char *path, unsigned depth) {
     json_t *version = json_object_get(self->versions, path);
     if (!version || depth > REFERENCE_DEPTH_MAX) return true;
@@ -227,7 +229,8 @@ static bool target_write(struct copy *self) {
     json_t *level, *unused;
     bool is_written = true;
     if (!mode_set(self, "IMPORT")) return false;
-    // An earlier run may have set modes, which would refuse the import, and levels that are gone.
+    // Deletes what an earlier run may have set: modes, which would refuse the import, and levels
+    // that the source no longer has.
     json_object_foreach(self->subjects, path, unused) {
         const char *config = rt_arena_print(&self->arena, "config/%s", path);
         is_written =

@@ -15,7 +15,7 @@ struct queue {
 
 struct worker {
     struct queue *queue;
-    // A publisher's tags up to `settled` have their confirms. A consumer has acknowledged them.
+    // For a publisher, tags up to `settled` are confirmed. For a consumer, they are acknowledged.
     uint64_t settled, sent;
     uint64_t *sent_ns;  // a ring, by tag; 0 once the tag is confirmed
     uint64_t taken;     // deliveries that may be acknowledged

@@ -84,7 +84,7 @@ unsigned canary_broker_probes(const struct canary *canary, const struct canary_b
     return count;
 }
 
-// A broker without a probe is silent since it had one.
+// The silence of a broker without a probe counts from when it last had one.
 void canary_brokers_measure(struct canary *canary) {
     uint64_t now_ns = rt_loop_now(canary->run.loop);
     rt_list_each (node, &canary->brokers) {

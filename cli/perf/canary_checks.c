@@ -16,8 +16,8 @@ enum {
     TARGET_SIZE = 1024
 };
 
-// A bundle costs nothing until it has a topic. With deduplication a producer that sends a message
-// again leaves no copy, so a copy is a fault.
+// A bundle costs nothing until it has a topic. With deduplication a resent message leaves no
+// duplicate, so any duplicate is a fault.
 static const char namespace_policies[] =
     "{\"bundles\":{\"numBundles\":128},\"deduplicationEnabled\":true}";
 
@@ -31,8 +31,8 @@ static void failure_note(struct canary_checks *self, const char *why) {
                     (const char *)self->target.data, why);
 }
 
-// Returns true if the request has succeeded, and reports it otherwise. A canary that is not let in
-// at its start ends.
+// Returns true if the request has succeeded, and reports the failure otherwise. A canary that is
+// denied access at its start exits.
 static bool is_success(struct canary_checks *self, int status, const char *body) {
     char text[400];
     if (status / 100 == 2 || !status) return status != 0;
@@ -132,7 +132,8 @@ static void check_over(struct canary_checks *self) {
     check_end(self, self->canary->config->check_ms);
 }
 
-// A cluster that moves the probes away again is asked only once in each interval.
+// Limits the moves in a row, so that a cluster that moves the probes away again is asked only once
+// in each interval.
 static void on_moved(struct canary_checks *self, int status, const char *body) {
     if (is_success(self, status, body) && self->moves++ < self->broker_count)
         return check_end(self, AFTER_MOVE_MS);
@@ -160,8 +161,8 @@ static void on_spare_bundle(struct canary_checks *self, int status, const char *
     rt_buf_fini(&broker);
 }
 
-// The broker is drawn by lot, so that one that takes no bundle does not keep the others waiting.
-// The bundle is asked for again, since it may have been split.
+// Moves a probe to a broker that has none, chosen at random so that one that takes no bundle does
+// not keep the others waiting. The bundle is looked up again, since it may have been split.
 static void probe_move(struct canary_checks *self) {
     struct canary *canary = self->canary;
     unsigned uncovered = 0;
@@ -210,7 +211,8 @@ static void owner_ask(struct canary_checks *self, struct rt_list *node) {
 
 static void probes_extend(struct canary_checks *self);
 
-// With automatic creation the topic could get partitions, which would lie in other bundles.
+// The topic is created explicitly, since automatic creation could give it partitions, which would
+// lie in other bundles.
 static void on_topic(struct canary_checks *self, int status, const char *body) {
     if (status != 409 && !is_success(self, status, body)) {
         canary_probe_free(self->probe);

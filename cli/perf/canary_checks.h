@@ -33,7 +33,7 @@ struct canary_checks {
 };
 
 void canary_checks_start(struct canary_checks *self, struct canary *canary);
-// A request under way holds the canary.
+// Stops the checks. A request under way keeps the canary alive.
 void canary_checks_stop(struct canary_checks *self);
 
 #endif

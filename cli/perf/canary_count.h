@@ -8,7 +8,7 @@
 struct canary_count {
     uint64_t next;            // the number that has to come next
     struct client_id latest;  // the highest id that has come; valid if `next` is not 0
-    // Sends of numbers in this range, without its end, may have failed, so these may be missing.
+    // Sends of the numbers in [doubt_from, doubt_end) may have failed, so these may be missing.
     uint64_t doubt_from, doubt_end;
 };
 

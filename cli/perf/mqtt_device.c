@@ -168,7 +168,8 @@ static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
 
 // CONNECTING AND LEAVING
 
-// An address with tls+tcp would read the certificates once for each device.
+// Starts TLS here with the run's shared settings, since a tls+tcp address would read the
+// certificates once for each device.
 static void on_open(struct rt_conn *conn) {
     const struct perf_mqtt_device *device = device_of(conn);
     if (!server_of(device)->has_tls) return connect_send(conn);
@@ -233,7 +234,8 @@ void perf_mqtt_device_open(struct perf_mqtt_device *device) {
     dial(device);
 }
 
-// The server closes first, so that the device's port does not stay in TIME_WAIT.
+// Sends DISCONNECT and lets the server close first, so that the device's port does not stay in
+// TIME_WAIT.
 void perf_mqtt_device_leave(struct perf_mqtt_device *device) {
     if (device->state == PERF_MQTT_LEAVING) return;
     bool is_orderly = device->state == PERF_MQTT_READY && device->has_conn;

@@ -64,7 +64,8 @@ static uint64_t later(uint64_t a_ns, uint64_t b_ns) {
     return a_ns > b_ns ? a_ns : b_ns;
 }
 
-// Closes the run if the server owes something and has made no progress for too long.
+// Closes the run if the server still has to answer or deliver something, and has made no progress
+// for too long.
 static void on_watch(struct rt_timer *timer) {
     struct perf_mqtt_run *run = rt_container_of(timer, struct perf_mqtt_run, watch);
     bool lacks_answers = run->connected.count < run->device_count || run->unanswered;

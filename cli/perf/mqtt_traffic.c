@@ -34,7 +34,8 @@ struct perf_mqtt_traffic {
     bool fills;
 };
 
-// How many of the numbers below `total` leave the remainder `index`.
+// Returns how many of the numbers below `total` leave the remainder `index` when divided by
+// `divisor`.
 static uint64_t share_of(int64_t total, int64_t divisor, int64_t index) {
     return (uint64_t)((total + divisor - 1 - index) / divisor);
 }
@@ -54,7 +55,8 @@ static void enqueue(struct perf_mqtt_traffic *traffic, struct publisher *publish
         rt_list_push_back(&traffic->senders, &publisher->link);
 }
 
-// Each publisher goes round its share of the sessions, so that a session's messages lie apart.
+// Chooses the session of the next message. Each publisher cycles through its share of the sessions,
+// so that a session's messages lie apart.
 static void fill_address(struct publisher *publisher, struct perf_mqtt_stamp *stamp) {
     const struct perf_mqtt_config *config = publisher->device->run->config;
     uint64_t share = share_of(config->devices, config->publishers, stamp->publisher);
@@ -126,7 +128,8 @@ static void on_tick(struct rt_timer *timer) {
 
 // EVENTS
 
-// NULL for a subscriber, and for a publisher that has not begun.
+// Returns the publisher with this device number; NULL for a subscriber, and for a publisher that
+// has not begun.
 static struct publisher *publisher_at(const struct perf_mqtt_traffic *traffic, uint32_t number) {
     bool has_sent = number < traffic->publisher_count && traffic->publishers[number].sent;
     return has_sent ? &traffic->publishers[number] : NULL;

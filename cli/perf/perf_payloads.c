@@ -7,8 +7,8 @@
 
 enum {
     BLOCK_WORDS = 8,
-    // An event is used again, with a new id, at a distance that no compression of a batch or of an
-    // extent reaches.
+    // Events are reused, with a new id, after this many bytes, which is beyond the reach of any
+    // compression of a batch or an extent.
     EVENTS_BYTES = 8 << 20,
     ID_OFFSET = 7,
     ID_DIGITS = 16,
@@ -20,8 +20,8 @@ static size_t block_count(const struct perf_payloads *payloads) {
     return payloads->size / (BLOCK_WORDS * sizeof(uint64_t)) + 1;
 }
 
-// One new random word changes all words of the last payload. No two payloads have a sequence of
-// bytes in common, other than by chance.
+// Returns the last payload with all words XORed with a new random word. So no two payloads have a
+// sequence of bytes in common, other than by chance.
 static struct rt_bytes random_next(struct perf_payloads *payloads) {
     uint64_t key = rt_random_u64(&payloads->random), *words = payloads->words;
     for (size_t left = block_count(payloads); left; left--, words += BLOCK_WORDS) {
@@ -80,7 +80,7 @@ static void event_print(struct rt_buf *out, size_t size, struct rt_random *rando
     rt_buf_append(out, end);
 }
 
-// Events are printed when they are needed first, so a short test starts at once.
+// Events are generated when they are first needed, so a short test starts at once.
 static struct rt_bytes event_next(struct perf_payloads *payloads) {
     if (payloads->next >= EVENTS_BYTES) payloads->next = 0;
     if (payloads->next == payloads->events.size)

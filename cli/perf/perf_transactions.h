@@ -6,9 +6,9 @@
 #include "client/transaction.h"
 
 struct perf_txns {
-    // There is a transaction again after perf_txns_take has returned NULL.
+    // Called when a transaction is available again after perf_txns_take has returned NULL.
     void (*ready)(struct perf_txns *self);
-    // A transaction has begun that will be used later.
+    // Called when a transaction has begun that will be used later.
     void (*prepare)(struct perf_txns *self, struct client_txn *txn);
     void (*broken)(struct perf_txns *self);  // no transaction can begin
     void (*closed)(struct perf_txns *self);  // after perf_txns_close

@@ -109,7 +109,8 @@ static const char *stem_of(struct rt_bytes name, struct rt_arena *arena) {
     return rt_arena_text(arena, rt_bytes_of(stem));
 }
 
-// The export of an earlier fork may be the only copy of its messages.
+// Refuses a folder with other files than an export of this fork: the export of an earlier fork may
+// be the only copy of its messages.
 static bool folder_claim(struct export *self, const json_t *plan) {
     struct rt_machine *machine = self->run->session.machine;
     const char *to = self->run->flags.to;
@@ -153,7 +154,8 @@ void export_gap(struct export *self, const char *format, ...) {
         pulsar_complain("region export", "not exported: %s", text);
 }
 
-// Only 500 is about one ledger. Any other failure would repeat itself for each.
+// Only status 500 concerns a single ledger. Any other failure would recur for each, so it fails the
+// export.
 const char *export_ask(struct export *self, const char *route, struct rt_bytes body) {
     self->call.route = route;
     self->call.body = body;
@@ -217,7 +219,7 @@ static struct log *logs_list(struct export *self, const json_t *plan, size_t *co
     return list;
 }
 
-// A file with gaps has a name of its own, so it never replaces a whole one of an earlier run.
+// A file with gaps gets a different name, so it never replaces a complete one of an earlier run.
 static void topic_end(struct export *self, const char *stem, uint64_t totals[EXPORT_KINDS]) {
     const char *whole = rt_arena_print(&self->run->arena, "%s.json", stem);
     const char *partial = rt_arena_print(&self->run->arena, "%s.json.incomplete", stem);

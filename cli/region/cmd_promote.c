@@ -3,8 +3,8 @@
 #include "cli/region/pair_view.h"
 #include "cli/shared/pulsar_run.h"
 
-// A primary accepts the request too, so a command that was meant for its standby must not look
-// like a success.
+// Whether the cluster is simply the primary. A primary accepts the request too, but a command that
+// was meant for its standby must not look like a success.
 static bool is_ordinary_primary(const json_t *status) {
     return standby_status_has_role(status, "primary") && !pair_is(status, "isWaiting") &&
            (!pair_number(status, "forkMs") ||

@@ -6,7 +6,7 @@
 #include "cli/region/pair_view.h"
 #include "cli/shared/pulsar_run.h"
 
-// After the primary's deadline: the time for it to give up, or for the new one to start.
+// How long to wait after the primary's deadline, for it to give up or for the new primary to start.
 enum { GRACE_MS = 10000 };
 
 struct switching {
@@ -31,7 +31,7 @@ static bool is_named(const json_t *status, const char *region) {
     return strcmp(rt_json_text_of(status, "region"), region) == 0;
 }
 
-// The partner need not answer.
+// Reads the status of both clusters. The partner need not answer.
 static int sides_read(struct switching *self) {
     struct region_run *run = self->run;
     if (!pair_call_insist(run, &self->own)) return pair_call_complain(run, &self->own);
@@ -62,7 +62,8 @@ static int target_find(struct switching *self) {
     return CLI_OK;
 }
 
-// An attempt without an answer may have begun the switch, and a later one is then refused.
+// Sends the switch request, with retries. An attempt without a response may have begun the switch,
+// and a later one is then refused.
 static int order_send(struct switching *self) {
     struct region_run *run = self->run;
     const uint64_t timeout_ms = run->flags.timeout_s * 1000,
@@ -146,7 +147,7 @@ static int switch_do(struct switching *self) {
     if (is(self->target, "stopping"))
         return FAIL(self, "%s is handing over to its standby; --abort ends that", to);
     if (!self->source->value) return pair_call_complain(self->run, self->source);
-    // The source has handed over already, to an earlier command.
+    // The source may have handed over already, in response to an earlier command.
     const bool is_under_way =
         is(self->source, "standby") &&
         (is(self->target, "promoting") || self->epoch > pair_number(self->target->value, "epoch"));

@@ -19,7 +19,7 @@
 #include "cli/region/export.h"
 #include "client/chunk_assembly.h"
 
-// After so many unreadable entries in a row, the rest of a ledger is given up.
+// After UNREADABLE_MAX unreadable entries in a row, the rest of a ledger is given up.
 enum { UNREADABLE_MAX = 10000, FREE_SLAB_BYTES = 16 << 20 };
 
 struct span {
@@ -33,8 +33,8 @@ struct topic {
     enum export_kind plain_kind;  // of messages outside transactions
     bool is_writing, needs_past, has_commit;
     uint64_t entries;  // beyond the fork
-    // By the bytes of the id, of what has entries beyond the fork. Transactions: whether they have
-    // committed. Chunked messages: whether they have begun before the fork.
+    // Maps by id of what has entries beyond the fork. `outcomes`: whether a transaction has
+    // committed. `chunked`: whether a chunked message has begun before the fork.
     json_t *outcomes, *chunked;
     struct client_id at;
     bool is_past;  // that entry is before the fork
@@ -45,7 +45,8 @@ struct topic {
     struct rt_buf converted, line;
 };
 
-// Both passes report: an entry that only the first one has missed may be a marker.
+// Reports an unreadable entry. Both passes do, since an entry that only the first one has missed
+// may be a marker.
 static void entry_gap(struct topic *self, const char *reason) {
     export_gap(self->export, "%s, entry %" PRId64 ":%" PRId64 ": %s", self->name, self->at.ledger,
                self->at.entry, reason);

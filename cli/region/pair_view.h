@@ -1,5 +1,5 @@
-// The status of a pair of clusters (broker/standby/README.md) as text, and the questions that the
-// commands ask of it.
+// The status of a pair of clusters (broker/standby/README.md) as text, and the accessors that the
+// commands use on it.
 #ifndef GEMINGA_CLI_REGION_PAIR_VIEW_H
 #define GEMINGA_CLI_REGION_PAIR_VIEW_H
 
@@ -12,7 +12,7 @@ static inline json_int_t pair_number(const json_t *object, const char *key) {
 static inline bool pair_is(const json_t *status, const char *key) {
     return json_is_true(json_object_get(status, key));
 }
-// Returns its geminga.regionName, or "this cluster". The text is not escaped.
+// Returns the cluster's geminga.regionName, or "this cluster". The text is not escaped.
 const char *pair_name(const json_t *status);
 // Returns "2026-12-18T17:11:10.123Z (UTC)".
 const char *pair_time_text(json_int_t time_ms, struct rt_arena *arena);

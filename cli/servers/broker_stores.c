@@ -24,7 +24,7 @@ static bool have_common_server(const char *servers, const char *others) {
     }
 }
 
-// Returns the path behind the servers, without a final slash.
+// Returns the path after the list of servers, without a final slash.
 static struct rt_bytes chroot_of(const char *servers) {
     struct rt_bytes path = rt_bytes_of(servers + strcspn(servers, "/"));
     while (path.size > 0 && path.data[path.size - 1] == '/') path.size--;

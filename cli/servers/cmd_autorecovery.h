@@ -10,8 +10,8 @@ struct bookie_config;
 struct cli_recovery;
 
 // Reads the keys of auto-recovery from the bookie's configuration. The bookie itself reports
-// unknown keys. RT_EINVAL: `why` names a key of auto-recovery that has an invalid value. TLS and
-// logins are those of `bookie`, which is borrowed.
+// unknown keys. Fails with RT_EINVAL if a key of auto-recovery has an invalid value; `why` names
+// it. TLS and logins are those of `bookie`, which is borrowed.
 rt_err cli_recovery_load(const struct rt_config_source *source, const struct bookie_config *bookie,
                          struct cli_recovery **recovery, struct rt_why *why);
 // Called on the loop. Waits in the background until the metadata service can be reached and

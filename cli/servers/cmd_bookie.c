@@ -341,7 +341,7 @@ static int serve_with(const struct rt_config_source *source) {
         return CLI_FAILED;
     }
     int status = p->has_failed ? CLI_FAILED : CLI_OK;
-    // Loops still run, and may use TLS, which the exit handlers of OpenSSL would free.
+    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
     if (!p->is_closed) quick_exit(status);
     rt_real_close(p->machine);
     if (p->recovery) cli_recovery_free(p->recovery);

@@ -83,10 +83,10 @@ static void node_closed(struct rt_task *task) {
     broker_admin_close(p->admin, &p->admin_closed);
 }
 
-// Ends the process although topics may still be open. No message is lost, but acknowledgements that
-// are not stored yet are, so a broker that still can close its topics gets all the time that
-// brokerShutdownTimeoutMs allows. It does not wait so long for a few that hang: their bundles are
-// free only when its session ends.
+// Returns a reason to end the process although topics may still be open, or NULL. That loses no
+// message, but acknowledgements that are not stored yet, so a broker that can still close its
+// topics gets all of brokerShutdownTimeoutMs. It does not wait that long for a few that hang, since
+// their bundles are free only when its session ends.
 static const char *reason_to_end(struct process *p, uint64_t now_ns, unsigned topics_left) {
     uint64_t took_ms = (now_ns - p->stopping_ns) / RT_NS_PER_MS;
     if (topics_left != p->topics_left) p->progress_ns = now_ns;
@@ -326,7 +326,7 @@ static int serve_with(const struct rt_config_source *source) {
     }
     if (cli_is_rehearsal(source)) return CLI_OK;
     int status = p->has_failed ? CLI_FAILED : CLI_OK;
-    // Loops still run, and may use TLS, which the exit handlers of OpenSSL would free.
+    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
     if (!p->is_closed) quick_exit(status);
     rt_real_close(p->machine);
     cli_broker_stores_free(&p->config);

@@ -91,7 +91,7 @@ static rt_err config_load(const struct cli_call *call, const char *file,
     rt_err err = rt_config_load(&standalone_options, config, &source, report, NULL, NULL);
     broker_node_keys_close(&others.broker);
     if (err) return err;
-    // Who names the address of a port asks for that port.
+    // Setting the address of a port also opens that port.
     if (config->meta_address[0] && !rt_config_is_stated(&standalone_options, &source, "metaPort"))
         config->meta_port = 2181;
     if (config->bookie_address[0] &&
@@ -104,14 +104,15 @@ static bool is_secure_file(const char *path) {
     char line[sizeof(STANDALONE_SECURE_HEADLINE)] = "";
     FILE *file = fopen(path, "r");
     if (!file) return false;
-    // Without the end of the line, which an editor may have changed.
+    // Compares without the line ending, which an editor may have changed.
     bool is_secure = fgets(line, sizeof(line), file) &&
                      strncmp(line, STANDALONE_SECURE_HEADLINE, sizeof(line) - 2) == 0;
     fclose(file);
     return is_secure;
 }
 
-// A forgotten --config must not serve the data of a secure standalone without a login.
+// Uses the file of a secure standalone if --config was forgotten, so that its data is not served
+// without a login.
 static void secure_file_find(struct standalone_config *config) {
     struct rt_buf beside_data = {0};
     rt_buf_print(&beside_data, "%s/../standalone.conf", config->data_dir);
@@ -261,7 +262,7 @@ static void announce_run(struct rt_task *task) {
                 p->machine->loop_count, p->config.memory_bytes);
 }
 
-// A plain port closes only beside its twin with TLS.
+// Returns the plain port. It can be closed only if its TLS counterpart is open.
 static int64_t plain_port(int64_t port, int64_t port_tls, int64_t usual) {
     return port < 0 && port_tls < 0 ? usual : port;
 }

@@ -16,7 +16,7 @@ unsigned cli_bookie_workers(unsigned loop_count);
 struct cli_standalone_loops {
     unsigned machine, broker, bookie;
 };
-// The arguments are --loops, numIOThreads and serverNumIOThreads, and cli_loops(0).
+// The arguments are --loops, numIOThreads, serverNumIOThreads and cli_loops(0), in this order.
 struct cli_standalone_loops cli_standalone_loops(int64_t machine, int64_t broker, int64_t bookie,
                                                  unsigned advised);
 

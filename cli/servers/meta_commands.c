@@ -167,7 +167,8 @@ static bool question_fill(struct meta_question *question, const struct verb *ver
     return true;
 }
 
-// The first argument may also be the configuration file of a server.
+// Refuses a word only if it looks like a mistyped verb, since the first argument may also be the
+// configuration file of a server.
 static bool mistyped_verb_refuse(const char *word, int *status) {
     const char *names[VERB_COUNT];
     for (size_t i = 0; i < VERB_COUNT; i++) names[i] = verbs[i].name;

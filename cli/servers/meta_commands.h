@@ -5,10 +5,11 @@
 #include "cli/shared/command.h"
 #include "runtime/machine.h"
 
-// Runs the verb that the first argument names. False: it names none.
+// Runs the verb that the first argument names. Returns false if it names none.
 bool meta_command_run(const struct cli_call *call, int *status);
 
-// Returns the value of --NAME VALUE or --NAME=VALUE and moves past it. NULL: a different argument.
+// Returns the value of --NAME VALUE or --NAME=VALUE and moves past it. Returns NULL for any other
+// argument.
 const char *meta_flag_value(const struct cli_call *call, int *at, const char *name);
 
 // The verbs that work on files instead of a running server (meta_move.c).

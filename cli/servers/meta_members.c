@@ -50,7 +50,7 @@ static const char *sentence_of(const char *body, struct rt_arena *arena) {
     return text ? text : body;
 }
 
-// Returns the exit status, or -1: ask again.
+// Returns the exit status, or -1 if the request is to be repeated.
 static int answer_read(struct change *change, const struct rt_http_response *response) {
     const char *body = rt_http_response_text(response);
     int status = response->status;

@@ -33,7 +33,7 @@ struct move {
     bool checks, follows, finishes, ignores_digest, ignores_missing_logs;
 };
 
-// Paths and names of znodes are text of users.
+// Prints the text with escapes, since paths and names of znodes come from users.
 static void notice_print(const struct move *move, const char *text) {
     struct rt_buf line = {0};
     rt_escape_text(&line, rt_bytes_of(text), false);
@@ -56,7 +56,8 @@ struct flag {
     size_t *count;
 };
 
-// A server looks at the directories again, from whichever working directory it has.
+// Makes a path absolute, since a server later checks the directories again from its own working
+// directory.
 static const char *absolute_path(struct move *move, struct rt_bytes path) {
     char working[PATH_SIZE];
     const char *text = rt_arena_text(&move->arena, path);
@@ -114,7 +115,8 @@ static bool flags_parse(struct move *move, const struct cli_call *call, const st
     return true;
 }
 
-// Decimal, or hexadecimal behind 0x. 0 for NULL, -1 for anything but a positive number.
+// Parses a decimal number, or a hexadecimal one after 0x. Returns 0 for NULL, and -1 for anything
+// but a positive number.
 static int64_t number_parse(const char *text) {
     if (!text) return 0;
     char *end;
@@ -331,7 +333,8 @@ static int import_configure(struct move *move, const struct cli_call *call) {
     struct rt_config_report report = {0};
     struct meta_zoo_config *config = rt_arena_zero(&move->arena, 1, sizeof(*config));
     int status = CLI_USAGE;
-    // A server that refuses its file must not show only after ZooKeeper was stopped.
+    // Checks the server's file now, so that a refusal does not come to light only after ZooKeeper
+    // was stopped.
     struct rt_why why = {{0}};
     if (meta_zoo_config_load(move->machine, &source, config, &report))
         cli_print_report(move->command, &report);

@@ -16,12 +16,13 @@ struct cli_open_ports {
 };
 void cli_open_ports_fini(struct cli_open_ports *ports);
 
-// `address` "": all addresses. A negative port is closed, and is left out.
+// Adds a port. An empty `address` means all addresses. A negative port is closed, and is left out.
 void cli_open_port_add(struct cli_open_ports *ports, const char *name, const char *address,
                        int64_t port);
 
-// Refuses the start of a server whose port would give stored data to every network without a login,
-// only because `address_key` is missing. Loopback is no default, since it would cut a cluster.
+// Refuses to start a server whose port would expose stored data to every network without a login,
+// only because `address_key` is missing. Loopback is not the default, since it would cut a
+// cluster's servers off from each other.
 rt_err cli_address_missing(const char *port_key, const char *address_key, struct rt_why *why);
 rt_err cli_meta_addresses_check(const struct meta_zoo_config *config, struct rt_why *why);
 bool cli_demands_certificates(const struct rt_tls *tls);
@@ -37,7 +38,8 @@ void cli_client_port_add(struct cli_open_ports *ports, const struct broker_confi
 // Adds the ports of listeners and of bindAddresses. `keys` describes `values`, which has `config`.
 void cli_listener_ports_add(struct cli_open_ports *ports, const struct broker_config *config,
                             const struct rt_option_table *keys, const void *values);
-// Adds all ports of a broker but those two, whose names and numbers the caller knows.
+// Adds all ports of a broker. The caller passes the names and numbers of the `pulsar` and `http`
+// ports.
 void cli_broker_ports_add(struct cli_open_ports *ports, const struct broker_config *config,
                           struct cli_client_port pulsar, struct cli_client_port http);
 

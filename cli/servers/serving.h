@@ -18,7 +18,7 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log, 
 bool cli_is_rehearsal(const struct rt_config_source *source);
 bool cli_lists_ports(const struct rt_config_source *source);
 
-// Waits for the latch on the main thread, and meanwhile watches the ends of the certificates.
+// Waits for the latch on the main thread, and meanwhile watches for the expiry of the certificates.
 struct rt_latch;
 void cli_serve_until(struct rt_latch *stopped, struct rt_machine *machine);
 

@@ -29,7 +29,8 @@ static struct rt_memory_plan plan_begin(void) {
     return (struct rt_memory_plan){.limit_bytes = rt_host_memory_usable(&host)};
 }
 
-// A server without the caches of a bookie and a metadata server has more memory for state.
+// Returns the extra memory for state that a server has if it lacks the caches of a bookie and a
+// metadata server.
 static uint64_t spare_bytes(uint64_t limit_bytes) {
     return rt_memory_share(limit_bytes, 128 << 20);
 }
@@ -81,7 +82,7 @@ static void broker_fit(struct broker_config *config, const struct rt_config_sour
         entry_size_add(plan, "maxMessageSize", config->message_size_max);
     else
         entry_size_add(plan, "geminga.maxEntrySize", config->entry_size_max);
-    // The least for state, and the input before logins.
+    // Adds the minimum for state, and the memory for input before logins.
     if (!config->state_bytes)
         plan->bytes += rt_memory_share(plan->limit_bytes, RT_HOST_BUDGET_BYTES);
     plan->bytes += flight / 8;
@@ -96,7 +97,7 @@ static void server_size(const struct rt_option_table *table, void *config,
     if (report) rt_memory_plan_finish(&plan, report);
 }
 
-// Unless it was set, a bookie's limit has room for a message of this size.
+// Raises a bookie's frame size limit so that a message of this size fits, unless the limit was set.
 static void frame_size_raise(struct bookie_values *values, uint64_t message_size) {
     const uint64_t usual = rt_memory_share(plan_begin().limit_bytes, PROTO_BK_FRAME_LIMIT);
     const uint64_t least = message_size + message_size / 64;
@@ -136,7 +137,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
         {"geminga.indexCacheMB", .times = bookies},
         {"nettyMaxFrameSizeBytes", .times = 0},
         {0}};
-    // Flags belong to the standalone's own table.
+    // Leaves out the flags, which belong to the standalone's own table.
     const struct rt_config_source shared = {.file = source->file,
                                             .environment = source->environment};
     struct rt_memory_plan plan = plan_begin();

@@ -1,5 +1,6 @@
-// The keys of each server that follow the memory limit of the process. Each function runs after the
-// configuration was loaded from `source`, and adds a warning to `report` if it cannot fit.
+// Sizes the keys of each server that depend on the memory limit of the process. Each function runs
+// after the configuration was loaded from `source`, and adds a warning to `report` if the sizes
+// cannot fit.
 #ifndef GEMINGA_CLI_SERVERS_SIZING_H
 #define GEMINGA_CLI_SERVERS_SIZING_H
 

@@ -156,7 +156,7 @@ static void node_serving(struct bookie_node *node) {
     struct standalone_bookie *bookie =
         rt_container_of(bookie_node_owner(node), struct standalone_bookie, owner);
     struct rt_why why = {{0}};
-    // Higher ids do not come from that counter.
+    // Ids from INT32_MAX on do not come from the counter that a salvage advances.
     if (!bookie->config.salvages || bookie_node_last_ledger(node) >= INT32_MAX)
         return bookie->serving(bookie);
     rt_err err = client_open(bookie, &why);

@@ -76,8 +76,8 @@ static void key_override(struct setup *setup, const char *key, const char *flag,
     setup->report->errors++;
 }
 
-// A port that --all-protocols has chosen, and not a flag, gets a twin with TLS. `plain` is empty
-// for a closed port.
+// Adds the URLs of a port. One that --all-protocols has chosen, and not a flag, gets a TLS
+// counterpart. `plain` is empty for a closed port.
 static void urls_add(const struct setup *setup, bool is_usual, const char *plain,
                      const char *secure, struct rt_buf *list) {
     if (!plain[0]) return;

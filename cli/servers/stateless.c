@@ -16,7 +16,8 @@
 #include "runtime/metrics/process_metrics.h"
 #include "runtime/real/real.h"
 
-// After its time for the stop only a name server or a file system can keep a server open.
+// Extra time for closing. Once the shutdown timeout has passed, only a name server or a file system
+// can keep a server open.
 enum { CLOSING_SPARE_MS = 5000 };
 
 struct process {
@@ -107,7 +108,7 @@ static rt_err serve(struct process *p) {
     rt_signals_start(&p->signals, p->machine->loops[0]);
     cli_serve_until(p->stopped, p->machine);
     rt_signals_stop(&p->signals);
-    // Loops still run, and may use TLS, which the exit handlers of OpenSSL would free.
+    // Skips the exit handlers: loops still run and may use TLS, which those of OpenSSL would free.
     if (!p->is_closed) quick_exit(CLI_OK);
     rt_latch_free(p->stopped);
     rt_process_metrics_free(process);
@@ -132,7 +133,8 @@ static bool has_credentials(const struct broker_config *config) {
            (config->client_tls && broker_config_client_tls(config, true).cert_file);
 }
 
-// Brokers give a client without a login the rights of the server that it comes through.
+// Refuses a server with credentials but no authentication, unless that is set explicitly: brokers
+// give a client without a login the rights of the server that it comes through.
 static rt_err lending_check(struct process *p, const struct rt_config_source *source) {
     struct rt_option_table keys = {0};
     if (p->config->authenticates || !has_credentials(p->config)) return RT_OK;

@@ -8,16 +8,17 @@
 
 #include "runtime/bytes.h"
 
-// The paths are NUL-terminated. Return false if there is none.
+// These functions return false if they find nothing. Paths are NUL-terminated.
 bool client_conf_find(const char *const *environment, struct rt_buf *path);
 // The folder of the contexts, which may not exist yet.
 bool client_conf_folder(const char *const *environment, struct rt_buf *path);
 // Appends the name of the context that was chosen, without a NUL.
 bool client_conf_current(const char *const *environment, struct rt_buf *name);
 
-// NULL: not set, or empty.
+// Returns the value of a variable, or NULL if it is unset or empty.
 const char *client_conf_variable(const char *const *environment, const char *name);
-// Names are also names of files: letters, digits and -_. without a leading point.
+// Whether the name is valid. Names are also file names: letters, digits and -_. without a leading
+// dot.
 bool client_conf_name_is_valid(const char *name);
 
 #endif

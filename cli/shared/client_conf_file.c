@@ -13,8 +13,8 @@ static bool is_blank_or_comment(const char *rest) {
     return !rest[0] || (blanks && rest[blanks] == '#');
 }
 
-// Returns the size of the text up to the first `last` that only a comment follows; 0: there is
-// none.
+// Returns the size of the text up to the first `last` that is followed by nothing but a comment; 0:
+// there is none.
 static size_t size_through(const char *text, char last) {
     for (const char *at = strchr(text + 1, last); at; at = strchr(at + 1, last)) {
         if (is_blank_or_comment(at + 1)) return (size_t)(at - text) + 1;

@@ -26,8 +26,8 @@ struct cli_command {
     const struct rt_option_table *options;  // NULL: none
     bool has_log_flags;                     // accepts the flags of cli_serve_from_file()
     int (*run)(const struct cli_call *call);
-    // For a command whose arguments have help of their own: prints it and sets the exit status, or
-    // returns false if the arguments name nothing that has. May be NULL.
+    // For a command whose arguments have help of their own: prints that help and sets the exit
+    // status, or returns false if the arguments name nothing with help. May be NULL.
     bool (*explain)(const struct cli_call *call, int *status);
     // Subcommands of this command, chosen by the first argument; NULL: none. If the first argument
     // names none of them, the command itself runs; without `run` that is an error.

@@ -17,7 +17,7 @@ struct http_answer {
 // for use on a loop.
 rt_err http_ask(struct rt_machine *machine, const struct rt_http_client_request *request,
                 struct http_answer *answer);
-// The same for several requests at once.
+// One of several requests that are sent concurrently, as by http_ask.
 struct http_exchange {
     struct rt_http_client_request request;
     struct http_answer answer;
@@ -25,7 +25,7 @@ struct http_exchange {
 };
 void http_ask_all(struct rt_machine *machine, struct http_exchange *exchanges, size_t count);
 
-// The credentials of client/credentials.h, for the same thread. They were checked before.
+// The credentials of client/credentials.h, for a thread that may block. They were checked before.
 struct http_credentials;
 struct http_credentials *http_credentials_open(struct rt_machine *machine, const char *plugin,
                                                const char *params);

@@ -9,8 +9,8 @@
 // password of `user`, without echo. The password is UTF-8 and not empty.
 rt_err cli_password_read(const char *file, const char *user, struct rt_arena *arena,
                          const char **password, struct rt_why *why);
-// The same for a new password. The terminal asks twice. Without `file` and without a terminal on
-// standard input, it is read from there.
+// Like cli_password_read, for a new password, which the terminal asks for twice. If `file` is ""
+// and standard input is not a terminal, the password is read from standard input.
 rt_err cli_password_read_new(const char *file, const char *user, struct rt_arena *arena,
                              const char **password, struct rt_why *why);
 // For commands that also have --username and --password: replaces these two text options as far as

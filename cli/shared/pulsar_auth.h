@@ -30,8 +30,8 @@ struct pulsar_auth {
 // error there is nothing to free.
 rt_err pulsar_auth_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags,
                         struct rt_why *why);
-// Returns the flags to append to the reason of a refused login, as far as that says what the server
-// takes; otherwise "". `is_anonymous`: the command has no credentials.
+// Returns advice on flags to append to the reason of a refused login, as far as the reason says
+// what the server accepts; otherwise "". `is_anonymous`: the command has no credentials.
 const char *pulsar_auth_advice(const char *reason, bool is_anonymous);
 // Replaces the certificate and its key by those in the parameters of the plugin tls.
 void pulsar_auth_set_certificate(struct pulsar_auth *auth, struct rt_tls *tls);

@@ -32,7 +32,8 @@ void pulsar_complain(const char *command, const char *format, ...) {
 
 // FLAGS
 
-// A second name that is a long flag may have its value behind `=`.
+// Replaces a short flag or alias by its long flag. An alias that is itself a long flag may have its
+// value after `=`.
 static const char *long_flag(const char *argument, const struct pulsar_short *shorts, size_t count,
                              struct rt_arena *arena) {
     size_t size = strncmp(argument, "--", 2) == 0 ? strcspn(argument, "=") : strlen(argument);
@@ -268,7 +269,7 @@ static void on_stop(struct rt_signals *signals, int signal_number) {
     pulsar_run_stop(rt_container_of(signals, struct pulsar_run, signals));
 }
 
-// Explains a failure to connect that no further attempt will mend. Returns false for others.
+// Explains a failure to connect that no retry will fix. Returns false for other failures.
 static bool lasting_trouble_explain(const struct pulsar_run *run, struct rt_why *why) {
     rt_err err = client_first_contact_error(run->client);
     struct rt_tls_failure tls = rt_tls_last_failure();

@@ -65,7 +65,7 @@ struct pulsar_short {
     const char *name, *flag;  // "-m", "--messages"
 };
 
-// For commands of the admin API: the other commands call their address --url.
+// Lets commands of the admin API accept --url, which is what the other commands call their address.
 #define ADMIN_URL_FLAG ((const struct pulsar_short){"--url", "--admin-url"})
 
 struct pulsar_run {
@@ -114,7 +114,7 @@ bool pulsar_properties_parse(const char *text, struct rt_arena *arena,
                              struct proto_pulsar_property **properties, size_t *count);
 // Reads a whole file, or stdin if the path is "-".
 bool pulsar_file_read(const char *command, const char *path, struct rt_buf *content);
-// The same for text, through runtime/text_file.h.
+// Like pulsar_file_read, for text, through runtime/text_file.h.
 bool pulsar_text_read(const char *command, const char *path, struct rt_buf *text);
 
 #endif

@@ -47,7 +47,8 @@ static void part_miss(struct bundle *self, const char *name, const char *reason)
     rt_buf_print(&self->missing, "%s: %s\n", name, reason);
 }
 
-// Takes the value. If that is NULL, the part is missing for the reason.
+// Adds a JSON file to the archive, and takes over `value`. If that is NULL, records the part as
+// missing because of `reason`.
 static void json_add(struct bundle *self, const char *name, json_t *value, const char *reason) {
     if (!value) return part_miss(self, name, reason);
     json_t *masked = bundle_mask_json(value);

@@ -22,7 +22,8 @@ struct bundle_request {
 // must have no other thread.
 int bundle_write(const struct bundle_request *request);
 
-// Returns a copy without secrets. Servers of 0.4 show theirs, and no server masks those in URLs.
+// Returns a copy without secrets. Servers of 0.4 show their secrets, and no server masks secrets in
+// URLs.
 json_t *bundle_mask_json(json_t *value);
 void bundle_mask_metrics(struct rt_bytes text, struct rt_buf *out);
 

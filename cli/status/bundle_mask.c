@@ -14,7 +14,7 @@ static void span_append(struct rt_buf *out, const char *from, const char *to) {
     rt_buf_append(out, RT_BYTES(from, (size_t)(to - from)));
 }
 
-// Masks the login and the query of the URL that goes on at `at`, and returns its end. A password
+// Masks the login and the query of the URL that continues at `at`, and returns its end. A password
 // may contain any character, so the login reaches to the last @ of the text.
 static const char *url_mask(const char *at, const char *end, struct rt_buf *out) {
     const char *login_end = memrchr(at, '@', (size_t)(end - at));
@@ -41,7 +41,7 @@ static void text_mask(const char *at, const char *end, struct rt_buf *out) {
     span_append(out, at, end);
 }
 
-// Each value of a label is a text of its own.
+// Masks each value of a label separately.
 void bundle_mask_metrics(struct rt_bytes text, struct rt_buf *out) {
     const char *from = (const char *)text.data;
     for (size_t i = 0, start = 0; i < text.size; i++) {
@@ -72,7 +72,8 @@ static bool is_switch(const json_t *value) {
                 : json_is_null(value) || json_is_boolean(value);
 }
 
-// A key in place of its file's name, or USER:PASSWORD@HOST without a scheme.
+// Whether the text looks like a secret: a key in place of its file's name, or USER:PASSWORD@HOST
+// without a scheme.
 static bool looks_secret(const char *text) {
     const char *colon = strchr(text, ':');
     return strncmp(text, "data:", strlen("data:")) == 0 || strstr(text, "-----BEGIN") ||

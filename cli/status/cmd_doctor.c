@@ -105,7 +105,8 @@ static int run_doctor(const struct cli_call *call) {
     if (status) return status;
     if (!has_flag(call, "--request-timeout", "--requestTimeout"))
         config.access.timeout_s = config.bundle[0] ? BUNDLE_REQUEST_S : NODE_SILENCE_S;
-    // The address of a context is that of the cluster, not of a node on this computer.
+    // Only a flag names a node: the address of a context is that of the cluster, not of a node on
+    // this computer.
     const bool has_node = has_flag(call, "--url", "--url") ||
                           has_flag(call, "--admin-url", "--adminUrl") ||
                           has_flag(call, "--web-service-url", "--webServiceUrl");

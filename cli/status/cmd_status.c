@@ -109,7 +109,7 @@ static int status_show(struct admin_session *session, const struct status_config
     }
     if (out.size) fwrite(out.data, 1, out.size, stdout);
     int status = json_array_size(findings.problems) ? CLI_FAILED : CLI_OK;
-    // The operator gets the reports before they are removed.
+    // Flushes the output first, so that the operator gets the reports before they are removed.
     if (config->acknowledges)
         status = fflush(stdout) == 0 && !ferror(stdout) && damage_acknowledge(session, facts.damage)
                      ? CLI_OK

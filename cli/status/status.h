@@ -1,4 +1,4 @@
-// The text and JSON that `geminga status` makes of a judgement (broker/health). Pure.
+// The text and JSON that `geminga status` makes of a health report (broker/health). Pure.
 #ifndef GEMINGA_CLI_STATUS_STATUS_H
 #define GEMINGA_CLI_STATUS_STATUS_H
 
@@ -16,7 +16,7 @@ json_t *status_json(const struct health_facts *facts, const struct health_findin
 // Appends a size as "57.5 GiB" or a number as "1.2k".
 void status_size_print(double bytes, struct rt_buf *out);
 void status_number_print(double number, struct rt_buf *out);
-// "0.1.0" of "0.1.0 (3c9410f7d3)" and of "3.9.3-geminga-0.1.0 (...), built on ...".
+// Extracts "0.1.0" from "0.1.0 (3c9410f7d3)" and from "3.9.3-geminga-0.1.0 (...), built on ...".
 struct rt_bytes status_version_of(const char *text);
 
 #endif

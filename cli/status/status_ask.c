@@ -11,8 +11,8 @@
 
 enum { SURVEY_S = 25 };  // a broker ends its survey sooner, also if other servers hang
 
-// A BROKER OF RELEASE 0.4, as during an upgrade, does not judge. The command runs the same survey
-// through it.
+// A BROKER OF RELEASE 0.4, as during an upgrade, makes no health report. The command runs the same
+// fan-out query itself, relayed through that broker.
 
 static const char *relayed_path(const struct health_question *question, struct rt_arena *arena) {
     struct rt_buf path = {0};
@@ -43,8 +43,8 @@ static void round_relay(struct admin_session *session, struct health_survey *sur
     rt_arena_fini(&arena);
 }
 
-// A short --request-timeout finds a broker that hangs, and must not cut off one that waits for
-// others.
+// Gets the health report. A short --request-timeout applies only to a first request, which detects
+// a hung broker; it must not cut off a broker that waits for others.
 static json_t *judgement_get(struct admin_session *session) {
     const struct admin_access *given = session->access;
     struct admin_access patient = *given;
@@ -75,7 +75,8 @@ static json_t *report_ask(struct admin_session *session) {
 
 // A BROKER THAT IS CUT OFF knows less than the others.
 
-// Never a plain address for a session with TLS. NULL: there is none.
+// Returns a broker's URL, or NULL if it has no usable one. A session with TLS never gets a plain
+// address.
 static const char *url_of(const struct admin_session *session, const json_t *load) {
     const char *plain = rt_json_text_of(load, "webServiceUrl");
     const char *secure = rt_json_text_of(load, "webServiceUrlTls");
@@ -83,7 +84,8 @@ static const char *url_of(const struct admin_session *session, const json_t *loa
     return strncmp(secure, "https:", 6) == 0 ? secure : NULL;
 }
 
-// Returns the address of the broker with the best view, if that is better than the judge's.
+// Returns the address of the broker with the best view, if that is better than the view of the
+// report's author.
 static const char *better_url(const struct admin_session *session, const json_t *report) {
     const json_t *facts = json_object_get(report, "facts");
     const json_t *loads = json_object_get(json_object_get(facts, "load"), "brokers");
@@ -99,7 +101,8 @@ static const char *better_url(const struct admin_session *session, const json_t 
     return best;
 }
 
-// The addresses of other brokers may be valid only within the cluster.
+// Replaces the report by that of a broker with a better view, if it answers: its address may be
+// valid only within the cluster.
 static json_t *report_improve(struct admin_session *session, json_t *report) {
     struct admin_question second = {.url = better_url(session, report), .path = HEALTH_PATH};
     if (second.url) admin_get_all(session, &second, 1, SURVEY_S * 1000);

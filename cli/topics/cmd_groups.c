@@ -30,7 +30,8 @@ static int groups_list(struct view *view) {
 
 // DESCRIBING
 
-// The survey has only the topics of the group's own namespace.
+// Adds the group's topics in other namespaces, since the fan-out query covers only its own
+// namespace.
 static void foreign_topics_add(struct view *view, json_t *group, const json_t *rows) {
     json_t *topics = json_object_get(group, "topics");
     const char *prefix = group_kind_of(group) == GROUP_KAFKA
@@ -52,7 +53,8 @@ static void foreign_topics_add(struct view *view, json_t *group, const json_t *r
     }
 }
 
-// The coordinator has the offsets and members, and is never behind a commit.
+// Describes a Kafka group by asking its coordinator, which has the offsets and members, and never
+// lags behind a commit.
 static void kafka_describe(struct view *view, json_t *group) {
     json_t *answer =
         view_ask(view, "GET", group_listener_path(view, group, "group", "group"), NULL);
@@ -90,7 +92,7 @@ static void cursors_describe(json_t *group) {
                       view_number(cursor, "lag"), "lagUnit", rt_json_text_of(cursor, "lagUnit"),
                       "bytes", view_number(cursor, "backlogSize")));
     }
-    // The listener counts a queue's messages, and its subscription may count less.
+    // Uses the listener's count of a queue's messages, since its subscription may count fewer.
     if (group_kind_of(group) == GROUP_QUEUE && i == 1) {
         json_object_set(json_array_get(rows, 0), "lag", json_object_get(group, "lag"));
         json_object_set(json_array_get(rows, 0), "lagUnit", json_object_get(group, "lagUnit"));

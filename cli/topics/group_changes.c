@@ -9,8 +9,8 @@
 #include "cli/topics/groups.h"
 #include "cli/users/users.h"
 
-// Returns the groups, or NULL after printing an error. A group that is unknown in part could be
-// mistaken for another one, or changed only in part.
+// Returns the groups, or NULL after printing an error. Refuses if some are partly unknown, since
+// such a group could be mistaken for another one, or changed only in part.
 static json_t *known_groups_ask(struct view *view) {
     json_t *groups = groups_ask(view, false);
     if (!groups || !json_array_size(view->unknown)) return groups;

@@ -72,7 +72,8 @@ static void kafka_groups_add(struct view *view, json_t *groups, const struct adm
     }
 }
 
-// A queue's subscription counts batches, and its only consumer is the broker's.
+// Adds the queues with the counts from their listener. A queue's subscription counts batches, and
+// its only consumer is the broker's.
 static void queues_add(struct view *view, json_t *groups, const struct admin_question *list) {
     for (size_t i = 0; i < json_array_size(list->answer); i++) {
         const json_t *row = json_array_get(list->answer, i);
@@ -80,7 +81,7 @@ static void queues_add(struct view *view, json_t *groups, const struct admin_que
             group_add(view, groups, GROUP_QUEUE, list->name, rt_json_text_of(row, "name"));
         json_t *messages = json_object_get(row, "messages");
         const json_t *consumers = json_object_get(row, "consumers");
-        // A stream keeps what its consumers have read.
+        // A stream's message count is not its lag, since it keeps what its consumers have read.
         if (strcmp(rt_json_text_of(row, "type"), "stream") != 0) {
             json_object_set(group, "lag", json_is_integer(messages) ? messages : json_null());
             json_object_set_new(group, "lagUnit", json_string("messages"));

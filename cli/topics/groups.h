@@ -34,14 +34,15 @@ bool group_is_of_kafka(const json_t *group);
         VIEW_TEXT("topic", topic, "-t: the topic, if several have a subscription of this name."),  \
         GROUP_KIND_OPTION
 
-// Returns the groups of a survey that --kind permits, sorted by name.
+// Returns the groups in the result of a fan-out query that --kind permits, sorted by name.
 json_t *groups_of(struct view *view, const struct survey *survey);
-// Takes the survey that the flags describe, and returns its groups; NULL after printing an error.
-// Without flags that is all namespaces if `is_wide`, and otherwise the default one.
+// Runs the fan-out query that the flags describe, and returns its groups; NULL after printing an
+// error. Without flags it covers all namespaces if `is_wide`, and otherwise the default one.
 json_t *groups_ask(struct view *view, bool is_wide);
 // Returns the one group of this name, or NULL after printing an error.
 json_t *group_choose(struct view *view, const json_t *groups, const char *name);
-// The route `last` of the group's listener, with its name as the parameter `key`.
+// Returns the path of the route `last` of the group's listener, with the group's name as the
+// parameter `key`.
 const char *group_listener_path(struct view *view, const json_t *group, const char *last,
                                 const char *key);
 json_t *group_lag_cell(const json_t *row);  // of an object with `lag` and `lagUnit`

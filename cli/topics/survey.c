@@ -19,7 +19,8 @@ static json_t *topic_add(struct survey *survey, struct rt_bytes full, bool is_pa
     return topic;
 }
 
-// A topic may be named like a partition of one that does not exist.
+// Stores the row of a partition. A name that only looks like a partition, of a partitioned topic
+// that does not exist, is a topic of its own.
 static void part_set(struct survey *survey, const char *full, json_t *row) {
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(full), &name)) return;
@@ -60,7 +61,7 @@ static json_t *spaces_ask(struct view *view) {
     return spaces;
 }
 
-// The lists of partitioned topics come first, so that their partitions find them.
+// The lists of partitioned topics come first, so that each partition can be assigned to its topic.
 static void lists_prepare(struct view *view, const char *space, struct admin_question *lists) {
     for (size_t i = 0; i < LISTS; i++)
         lists[i] = (struct admin_question){
@@ -126,7 +127,7 @@ static const char *page_path(struct view *view, const struct survey *survey, con
         users_encode(arena, broker ? broker : ""));
 }
 
-// Returns the name behind which the broker has more rows, or NULL.
+// Takes a page of rows. Returns the name after which the broker has more rows, or NULL.
 static const char *page_take(struct view *view, struct survey *survey, const json_t *page) {
     const json_t *rows = json_object_get(page, "topics");
     const char *full = NULL;
@@ -189,8 +190,8 @@ static const char *text_at(const json_t *texts, size_t index) {
     return json_string_value(json_array_get(texts, index));
 }
 
-// Statistics load a topic that no client has used since it was created, or since its broker
-// started.
+// Loads the topics that lack statistics, by requesting these. No client has used such a topic since
+// it was created, or since its broker started.
 static void parts_load(struct view *view, const json_t *missing) {
     const uint64_t until_ms = view_now_ms(view) + LOADING_MS;
     for (size_t at = 0; at < json_array_size(missing) && view_now_ms(view) < until_ms;) {
@@ -205,7 +206,8 @@ static void parts_load(struct view *view, const json_t *missing) {
     }
 }
 
-// Each loaded partition knows how many there are. A topic of which none was used yet is asked.
+// Sets the partition counts. Each loaded partition reports its topic's count; for a topic without a
+// used partition it is requested.
 static void counts_set(struct view *view, struct survey *survey) {
     struct admin_question *unused =
         rt_arena_zero(&view->arena, json_object_size(survey->topics) + 1, sizeof(*unused));

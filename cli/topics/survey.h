@@ -14,8 +14,8 @@ struct survey {
     json_t *topics;
 };
 
-// These return false after printing an error, and note in the view what is unknown. The first
-// leaves all statistics out. survey_fini() follows in any case.
+// These return false after printing an error, and record in the view what is unknown. survey_list()
+// leaves out all statistics. Call survey_fini() in any case.
 bool survey_list(struct view *view, struct survey *survey);
 bool survey_take(struct view *view, struct survey *survey);
 void survey_fini(struct survey *survey);

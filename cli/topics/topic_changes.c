@@ -30,7 +30,7 @@ static bool limit_read(struct view *view, const char *flag, const char *text, bo
     if (!text[0] || strcmp(text, "unlimited") == 0) return true;
     rt_err err = is_size ? rt_parse_size(rt_bytes_of(text), &value)
                          : rt_parse_duration(rt_bytes_of(text), RT_NS_PER_S, &value);
-    // A bare number of a time could mean seconds, minutes or milliseconds.
+    // A time needs a unit, since a bare number could mean seconds, minutes or milliseconds.
     const bool lacks_unit = !is_size && value && !text[strspn(text, "0123456789")];
     *limit = (int64_t)value;
     if (!err && !lacks_unit && value <= (is_size ? INT64_MAX / 2 : INT32_MAX)) return true;
@@ -91,7 +91,8 @@ static const char *path_of(struct view *view, const struct request *request, con
     return rt_arena_print(&view->arena, "%s/%s", request->path, last);
 }
 
-// A limit that is not given stays as it applies now. Where nothing is retained, there is none.
+// Returns the limit to set. One that is not given keeps its current value, or becomes unlimited if
+// nothing is retained now.
 static json_int_t limit_choose(int64_t wanted, int64_t unit, int64_t other, json_int_t now) {
     if (wanted == NOT_GIVEN) return !other ? 0 : now ? now : UNLIMITED;
     return wanted == UNLIMITED ? UNLIMITED : (wanted + unit - 1) / unit;
@@ -178,7 +179,7 @@ static int request_set(struct view *view, const struct request *request) {
                             : "a topic without partitions cannot get any");
         return CLI_FAILED;
     }
-    // Partitions come last, because they cannot be taken back.
+    // Partitions are added last, because that cannot be undone.
     const bool is_set =
         (!has_configs || view_change(view, "PUT", path_of(view, request, "properties"),
                                      json_incref(request->properties))) &&

@@ -37,7 +37,7 @@ struct view {
 };
 
 // Loads the flags, checks the number of words, opens the session, and returns the exit status of
-// `action`. It prints what is unknown, which makes that status a failure.
+// `action`. If anything is unknown, it prints that and returns a failure.
 int view_run(const struct cli_call *call, const char *noun, size_t words_min, size_t words_max,
              int (*action)(struct view *view));
 #define view_note_unknown(view, ...)       \
@@ -53,7 +53,7 @@ uint64_t view_now_ms(const struct view *view);
 const char *view_space(const struct view *view);  // of short names
 // Returns the full name of a topic, or NULL after printing an error.
 const char *view_topic_full(struct view *view, const char *given);
-// These take a full name. The short one leaves out what is the default.
+// These take a full name. view_topic_short() leaves out the parts that are the default.
 const char *view_topic_short(const char *full);
 const char *view_topic_space(struct view *view, const char *full);
 const char *view_topic_path(struct view *view, const char *full);
@@ -67,7 +67,8 @@ bool view_pattern_open(struct view *view, struct rt_pattern **pattern);
 
 // REQUESTS
 
-// Asks a few at a time, with a timeout that lets a hung broker delay a list only briefly.
+// Sends the requests a few at a time, with a timeout that lets a hung broker delay a list only
+// briefly.
 void view_get_all(struct view *view, struct admin_question *questions, size_t count);
 const char *view_failure(struct view *view, const struct admin_question *question);
 // Takes ownership of `body`, which may be NULL. Returns the answer, or NULL after printing an

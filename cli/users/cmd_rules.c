@@ -39,7 +39,7 @@ static json_t *acl_parse(const struct users_flags *flags, const char *const *wor
         colon ? colon + 1 : BROKER_ACL_CLUSTER_NAME, "host", flags->host[0] ? flags->host : "*");
 }
 
-// Returns NULL if the words behind the name are no rule.
+// Returns NULL if the words after the name are not a rule.
 static json_t *rule_parse(const struct users_run *run) {
     const char *const *values = run->words + 2;
     size_t count = run->word_count - 2;

@@ -32,7 +32,7 @@ bool users_import_read(struct users_import *import, const char *path, struct rt_
     return !err;
 }
 
-// Sources choose the texts, so they are escaped also in a pipe.
+// Escapes the text, even for a pipe, since it comes from the imported source.
 static json_t *shown(const char *text) {
     struct rt_buf escaped = {0};
     rt_escape_text(&escaped, rt_bytes_of(text), false);
@@ -145,7 +145,8 @@ static enum outcome outcome_of(const json_t *item) {
     static const char *const results[] = {"created", "changed", "removed", "unchanged"};
     const char *result = json_string_value(json_object_get(item, "result"));
     if (!result) return UNKNOWN;
-    // The broker answers for the principal, but an ACL replaces no other.
+    // The broker reports the principal as changed, but an ACL never replaces another, so it counts
+    // as added.
     const json_t *added = json_object_get(json_object_get(item, "edit"), "add");
     if (json_object_get(added, "kafka") && strcmp(result, "changed") == 0) return ADDED;
     enum outcome outcome = ADDED;
@@ -216,7 +217,8 @@ static const char *item_principal(struct users_import *import, const json_t *ite
                 : json_string_value(json_object_get(edit, "principal"));
 }
 
-// Returns the items that may still be sent. A user would get what "User:*" is permitted.
+// Withholds users and permissions for which a denial was left out, and returns the items that may
+// still be sent. Users are included, since they would get what "User:*" is permitted.
 static json_t *permissions_withhold(struct users_import *import, const json_t *items) {
     const bool is_for_all = json_object_get(import->undenied, BROKER_PRINCIPAL_EVERYBODY) != NULL;
     json_t *kept = json_array(), *item;
@@ -248,8 +250,8 @@ static void lost_denials_follow(struct users_import *import) {
     import->users = items;
 }
 
-// Many password files have an "admin", who must not get the whole cluster. A proxy's role can read
-// all hashes and act for other roles.
+// Leaves out users that would become superusers or proxies. Many password files have an "admin",
+// who must not get the whole cluster. A proxy's role can read all hashes and act for other roles.
 static bool superusers_spare(struct users_import *import) {
     if (!json_array_size(import->users)) return true;
     json_t *settings = admin_get(&import->session, "brokers/configuration/runtime", true);

@@ -27,7 +27,7 @@ struct users_import {
     json_t *items, *users, *spaces, *notes, *undenied;  // private
 };
 
-// Returns false after printing an error; the frame sends nothing then.
+// Returns false after printing an error; users_import_run sends nothing then.
 typedef bool users_importer(struct users_import *import);
 bool users_import_rabbitmq(struct users_import *import);
 bool users_import_mosquitto(struct users_import *import);
@@ -46,12 +46,13 @@ bool users_import_read(struct users_import *import, const char *path, struct rt_
 void users_import_user(struct users_import *import, const char *what, json_t *edit);
 void users_import_rules(struct users_import *import, const char *what, const char *space,
                         json_t *edit);
-// An item that cannot be taken over.
+// Reports an item that cannot be imported.
 void users_import_leave_out(struct users_import *import, const char *what, const char *format, ...)
     RT_PRINTF(3, 4);
-// A denial of this principal was left out, so its user and its permissions are left out too.
+// Records that a denial of this principal was left out, so that its user and its permissions are
+// left out too.
 void users_import_lose_denial(struct users_import *import, const char *principal);
-// A line of the report that stops nothing, such as a setting that belongs into broker.conf.
+// Adds a line to the report that stops nothing, such as on a setting that belongs in broker.conf.
 void users_import_note(struct users_import *import, const char *format, ...) RT_PRINTF(2, 3);
 
 #endif

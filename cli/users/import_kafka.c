@@ -104,7 +104,7 @@ static rt_err source_describe(const json_t *values, struct rt_arena *arena,
 
 // THE ACLS
 
-// A principal that matches no client here is stored all the same.
+// Warns once of a principal that matches no client here. It is stored anyway.
 static void principal_note(struct users_import *import, const char *principal, json_t *noted) {
     if (json_object_get(noted, principal)) return;
     json_object_set_new(noted, principal, json_true());

@@ -70,7 +70,8 @@ static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes res
         return "the access is none of read, write, readwrite and deny";
     if (!proto_mqtt_filter_is_valid(rest)) return "the topic is not a valid MQTT filter";
     char *topic = rt_arena_text(&acls->import->arena, rest);
-    // Devices keep their client ids here, and must not choose the name that Mosquitto gave them.
+    // Replaces %c by %u: Mosquitto named these clients after their user, but here devices choose
+    // their own client ids.
     if (list == acls->patterns && acls->security.names_clients_by_user) {
         for (char *at = topic; (at = strstr(at, "%c"));) at[1] = 'u';
     }
@@ -120,14 +121,15 @@ static void access_add(json_t *list, const char *access) {
     json_array_append_new(list, json_pack("{s:s}", "access", access));
 }
 
-// Adds what Mosquitto's settings imply, and gives each list to the frame.
+// Adds what Mosquitto's settings imply, and passes each list to the import.
 static void lists_hand_over(struct acls *acls) {
     struct users_import *import = acls->import;
     const struct mosquitto_security *security = &acls->security;
     const char *principal;
     json_t *list;
     const bool is_open = !security->acl_file && !security->has_plugin;
-    // A rule for every role would also admit the roles of other tenants.
+    // A rule for every role would also admit the roles of other tenants, so it is added only if
+    // there is no password file.
     if (is_open && !security->password_file) access_add(acls->patterns, "readwrite");
     if (is_open || json_array_size(acls->patterns))
         users_import_note(import, "%s: %s may use the MQTT topics of %s",

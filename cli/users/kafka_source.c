@@ -49,7 +49,7 @@ static void talk_fail(struct talk *self, rt_err err, const char *what, struct rt
     rt_conn_close(&self->conn, err);
 }
 
-// Returns true after ending the talk.
+// If `error` is set, ends the conversation and returns true.
 static bool is_refused(struct talk *self, int16_t error, struct rt_bytes message) {
     if (!error) return false;
     const char *what = rt_arena_print(self->arena, "%s is answered with %s", self->api->name,

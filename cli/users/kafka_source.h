@@ -14,8 +14,8 @@ struct kafka_source {
     uint64_t timeout_ms;
 };
 
-// `server` is host:port. The response lies in `arena`, and has no error. RT_EACCESS: Kafka has
-// refused the login or the request, so no other server needs to be asked.
+// `server` is host:port. The response lies in `arena`, and has no error. Fails with RT_EACCESS if
+// Kafka has refused the login or the request; no other server needs to be asked then.
 rt_err kafka_source_acls(const struct kafka_source *source, struct rt_machine *machine,
                          const char *server, struct rt_arena *arena,
                          const struct proto_kafka_describe_acls_response **response,

@@ -112,7 +112,8 @@ static bool is_missing(struct users_import *import, const char *path) {
     return !rt_path_exists_now(import->session.machine, path, &exists) && !exists;
 }
 
-// Tries ever shorter ends of the path in the folder of the mosquitto.conf.
+// Finds a missing file by trying ever shorter suffixes of its path in the folder of the
+// mosquitto.conf.
 static const char *path_find(struct users_import *import, const char *path) {
     const char *slash = strrchr(import->source, '/');
     const int folder_size = slash ? (int)(slash - import->source) + 1 : 0;
@@ -224,7 +225,7 @@ static void key_report(struct conf *conf, const char *place, struct rt_bytes key
         users_import_note(conf->import, "%s: %s", what, advice->text);
 }
 
-// Stops at an include_dir and returns its value. Empty: the file has ended.
+// Reads keys up to an include_dir and returns its value, or empty bytes at the end of the file.
 static struct rt_bytes keys_take(struct conf *conf, struct mosquitto_lines *lines) {
     for (struct rt_bytes value; mosquitto_lines_next(lines, &value);) {
         const char *place = mosquitto_lines_place(conf->import, lines);
@@ -240,7 +241,7 @@ static struct rt_bytes keys_take(struct conf *conf, struct mosquitto_lines *line
     return RT_BYTES(NULL, 0);
 }
 
-// Mosquitto sorts without case, and otherwise capitals first.
+// Sorts as Mosquitto does: ignoring case, with capitals first in a tie.
 static int entry_compare(const void *a, const void *b) {
     const char *first = ((const struct rt_dir_entry *)a)->name;
     const char *second = ((const struct rt_dir_entry *)b)->name;

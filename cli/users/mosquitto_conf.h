@@ -29,7 +29,8 @@ bool mosquitto_lines_next(struct mosquitto_lines *lines, struct rt_bytes *line);
 const char *mosquitto_lines_place(struct users_import *import,
                                   const struct mosquitto_lines *lines);  // "acl:12"
 
-// Takes the text in front of the separator out of `rest`. Both lose their outer blanks.
+// Removes the text before the separator from `rest` and returns it. Both are trimmed of outer
+// blanks.
 struct rt_bytes mosquitto_word_take(struct rt_bytes *rest, char separator);
 
 #endif

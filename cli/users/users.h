@@ -38,7 +38,7 @@ struct users_run {
 int users_run(const struct cli_call *call, size_t words_min, size_t words_max,
               int (*action)(struct users_run *run));
 
-// Returns a text for a path or a query.
+// Returns the text, encoded for a path or a query.
 const char *users_encode(struct rt_arena *arena, const char *text);
 // Returns "namespaces/TENANT/NAMESPACE/last", or NULL after printing an error.
 const char *users_space_path(struct admin_session *session, struct rt_arena *arena,

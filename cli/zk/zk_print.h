@@ -8,7 +8,8 @@
 void zk_json_print(json_t *json);  // prints the line and releases the object
 // Sets a string if the value is UTF-8, else base64 under the name "NAMEBase64".
 void zk_json_data(json_t *json, const char *name, struct rt_bytes value);
-// The same with a name from data, of any length: for example a property of a message.
+// Like zk_json_data, with a name that comes from data and has any length, such as a property of a
+// message.
 void zk_json_pair(json_t *json, struct rt_bytes name, struct rt_bytes value);
 json_t *zk_json_base64(struct rt_bytes value);
 void zk_json_names(json_t *json, const char *name, const struct proto_zk_strings *names);

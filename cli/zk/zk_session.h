@@ -10,7 +10,7 @@
 struct rt_latch;
 struct rt_log;
 
-// Follows the message that a metadata server refuses connections.
+// Advice that is appended to the message that a metadata server refuses connections.
 #define ZK_STANDALONE_ADVICE \
     "; a standalone has this port only if it is started with --meta-port 2181 --bookie-port 3181"
 
@@ -39,8 +39,8 @@ struct zk_session {
     struct rt_why *why;
 };
 
-// Blocks until a server has accepted the session. RT_EUNREACHABLE: no server did within 4 s, or
-// with `is_patient` within the timeout.
+// Blocks until a server has accepted the session. Fails with RT_EUNREACHABLE if none did within 4
+// s, or with `is_patient` within the timeout.
 rt_err zk_session_open(struct zk_session *session, const struct zk_session_options *options,
                        struct rt_why *why);
 void zk_session_close(struct zk_session *session);  // also ends the session on the server

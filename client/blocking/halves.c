@@ -10,8 +10,8 @@ enum { ID_MAX = 1024 };
 struct geminga_halves {
     geminga_client *client;
     struct rt_buf staging;  // ends with a 0
-    // Half messages wait when too many are open. Verdicts must not wait behind them, and only a
-    // verdict outside a batch learns whether it has lost.
+    // Two producers: half messages wait when too many are open, and verdicts must not wait behind
+    // them. Also, only an unbatched verdict learns whether it has lost.
     geminga_producer *messages, *verdicts;
 };
 
@@ -68,7 +68,8 @@ int geminga_half_prepare(geminga_halves *halves, const char *id, const geminga_p
     geminga_payload half = *payload;
     half.properties = properties;
     half.property_count = 0;
-    // The properties may be those of a received message, which has an id of its own.
+    // Drops `half.id` and `half.end`, since the properties may be those of a received message,
+    // which has its own id.
     for (size_t i = 0; i < payload->property_count; i++) {
         const char *name = payload->properties[i].name;
         if (strcmp(name, "half.id") != 0 && strcmp(name, "half.end") != 0)

@@ -15,13 +15,14 @@ struct keeper_disk_rule {
     double high, low;  // shares from 0 to 1
 };
 
-// Returns `count`, one more or one fewer. Nothing changes while the use of a disk is unknown.
+// Returns the number of bookies that the disks call for: `count`, one more or one fewer. Nothing
+// changes while the use of a disk is unknown.
 int keeper_disks_need(const struct keeper_disk_rule *rule, const struct keeper_disk *disks,
                       int count);
-// The number within the limits of the rule.
+// Returns `count`, clamped to the limits of the rule.
 int keeper_disks_limit(const struct keeper_disk_rule *rule, int count);
-// The number while the disks have not asked for one yet: no bookie leaves before their use is
-// known.
+// Returns the number of bookies to use until the disks have called for one: no bookie leaves before
+// their use is known.
 int keeper_disks_first(const struct keeper_disk_rule *rule, int wanted, int replicas);
 
 #endif

@@ -35,16 +35,16 @@ struct keeper_set {
     char selector[KEEPER_SELECTOR_SIZE];  // "app=pulsar,component=bookie"
     char status[KEEPER_STATUS_SIZE];
     int by_disk;  // KEEPER_NONE
-    // What KEEPER_WANTED has to be ("": absent), and whether it is something else.
+    // The value that KEEPER_WANTED has to have ("": absent), and whether it has another one now.
     char desired[32];
     bool is_desired_value_new;
-    // Kubernetes tracks who owns fields, and the keeper is no owner of spec.replicas.
+    // Set if the keeper is not an owner of spec.replicas in Kubernetes' tracking of field owners.
     bool lacks_ownership;
 };
 
-// Fills the set, and the numbers of the tier. False: the object is not complete.
+// Fills the set, and the numbers of the tier. Returns false if the object is not complete.
 bool keeper_set_read(const json_t *object, struct keeper_set *set, struct keeper_tier *tier);
-// Mark the servers that have a pod or a claim in the list. False: it is no list.
+// Mark the servers that have a pod or a claim in the list. Return false if it is not a list.
 bool keeper_pods_read(const json_t *list, const struct keeper_set *set, struct keeper_tier *tier);
 bool keeper_claims_read(const json_t *list, const struct keeper_set *set, struct keeper_tier *tier);
 
@@ -55,7 +55,8 @@ int keeper_number_of(const struct keeper_set *set, const char *name);
 int keeper_bookie_number(const struct keeper_set *set, const char *space, const char *id);
 // Whether the server line of a metadata server begins with the name of this pod.
 bool keeper_has_address(const struct keeper_set *set, int number, const char *line);
-// Member by member: keeper_text(object, "metadata", "name", NULL); "": there is none.
+// Returns the string at a path of members, as in keeper_text(object, "metadata", "name", NULL); ""
+// if there is none.
 const char *keeper_text(const json_t *object, ...) __attribute__((sentinel));
 
 #endif

@@ -11,8 +11,8 @@ static struct keeper_step step_of(enum keeper_action action, int server, const c
 
 // LEFTOVERS: servers without a place in the StatefulSet
 
-// If the metadata do not know a server that stays, they may be those of another cluster, or have
-// other names of bookies. Then nothing says that a volume is not needed.
+// Frees a server's volumes only if the metadata know all servers that stay. Otherwise they may be
+// another cluster's, or have other names of bookies, and nothing shows that a volume is not needed.
 static struct keeper_step free_claims(const struct keeper_tier *tier, int server) {
     for (int i = 0; i < tier->wanted && i < tier->replicas; i++) {
         if (!tier->servers[i].is_member)
@@ -21,8 +21,8 @@ static struct keeper_step free_claims(const struct keeper_tier *tier, int server
     return step_of(KEEPER_FREE, server, "no data on its volumes is needed");
 }
 
-// An empty volume could be used again, but a volume that was in use belongs to a former server,
-// and its successor would refuse it.
+// Frees the volumes of removed servers. An empty volume could be reused, but a used one belongs to
+// a former server, and its successor would refuse it.
 static struct keeper_step free_volumes(const struct keeper_tier *tier) {
     for (int i = tier->replicas; i < KEEPER_SERVERS_MAX; i++) {
         const struct keeper_server *server = &tier->servers[i];
@@ -34,9 +34,9 @@ static struct keeper_step free_volumes(const struct keeper_tier *tier) {
     return rest;
 }
 
-// If a server was removed by force and is wanted again, it comes back with its data instead. So
-// does a bookie that ledgers need: both copies of an entry may be on bookies that were removed
-// together.
+// Forgets servers whose pods are gone. One that was removed by force and is wanted again comes back
+// with its data instead. So does a bookie that ledgers need: both copies of an entry may be on
+// bookies that were removed together.
 static struct keeper_step forget(const struct keeper_tier *tier) {
     for (int i = tier->replicas; i < KEEPER_SERVERS_MAX; i++) {
         if (!tier->servers[i].is_member || i < tier->wanted) continue;
@@ -63,7 +63,8 @@ static struct keeper_step join(const struct keeper_tier *tier) {
 static struct keeper_step grow(const struct keeper_tier *tier) {
     struct keeper_step step = step_of(KEEPER_SCALE, tier->replicas, "more servers are wanted");
     if (tier->wanted <= tier->replicas) return rest;
-    // Many new metadata servers at once could form a majority without the data.
+    // Metadata servers are added one at a time, since many new ones could form a majority without
+    // the data.
     step.replicas = tier->has_bookies ? tier->wanted : tier->replicas + 1;
     return step;
 }

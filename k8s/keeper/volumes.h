@@ -1,5 +1,5 @@
-// Sizes of volumes. Claims of a StatefulSet cannot be changed in it, only one by one, so the keeper
-// enlarges them. It never makes one smaller.
+// Sizes of volumes. The claims of a StatefulSet cannot be changed through it, only one by one, so
+// the keeper enlarges them. It never makes one smaller.
 #ifndef GEMINGA_K8S_KEEPER_VOLUMES_H
 #define GEMINGA_K8S_KEEPER_VOLUMES_H
 

@@ -13,7 +13,8 @@ static struct rt_bytes path_of(const struct meta_damage_sender *sender, const ch
     return rt_bytes_of(path);
 }
 
-// The pause also limits the writes of a server that finds much damage.
+// Sends again after a pause if the log has changed. The pause also limits the writes of a server
+// that finds much damage.
 static void attempt_end(struct meta_damage_sender *sender) {
     sender->is_busy = false;
     if (sender->log && sender->sent_version < rt_damage_log_version(sender->log))

@@ -69,7 +69,8 @@ static void know(struct meta_migration *migration) {
     migration->told(migration, NULL);
 }
 
-// A server that may not register still sees the state, and stops when a migration starts.
+// Retries later, except after RT_EACCESS: a server that is not allowed to register still sees the
+// state, and stops when a migration starts.
 static void failed(struct meta_migration *migration, const char *what, rt_err err) {
     rt_log_warn("migration", "%s path=%s err=%s", what, (const char *)STATE_PATH.data,
                 rt_err_name(err));
@@ -133,7 +134,7 @@ static void look(struct meta_migration *migration) {
                        &migration->watch, on_looked);
 }
 
-// The record has changed, or the session that owns the participant node has ended.
+// Called when the record has changed, or the session that owns the participant node has ended.
 static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
     struct meta_migration *migration = rt_container_of(watch, struct meta_migration, watch);
     (void)event;

@@ -79,7 +79,8 @@ static rt_err copy_read(struct meta_mirror *mirror, struct meta_record_op *op,
     return RT_OK;
 }
 
-// A record that was announced and never fetched may well exist.
+// Reads from the possibly outdated copy. Fails with RT_ETIMEDOUT for a record that was announced
+// but never fetched, since it may well exist.
 static rt_err last_known_read(struct meta_mirror *mirror, struct meta_record_op *op,
                               const struct meta_record_arguments *arguments) {
     const struct mirror_node *node = mirror_copy_find(&mirror->copy, arguments->path);
@@ -177,7 +178,8 @@ static void read_start(struct meta_mirror *mirror, struct meta_record_op *op,
 
 // CHANGES
 
-// A refusal, too, shows that the copy is outdated, and the caller is about to read it again.
+// Refetches the record even after a refused change: that shows that the copy is outdated, and the
+// caller is about to read it again.
 static void on_changed(struct meta_record_op *change, rt_err err) {
     struct mirror_call *call = rt_container_of(change, struct mirror_call, change);
     struct meta_mirror *mirror = call->mirror;
@@ -195,7 +197,8 @@ static void change_send(struct mirror_call *call) {
     meta_record_change(call->mirror->copy.records, &call->change, &call->arguments, on_changed);
 }
 
-// Callers create some records each time that they need them, which has to work without the service.
+// Without the service, creating a record that the copy has fails at once with RT_EEXIST, since
+// callers create some records each time that they need them.
 static void change_start(struct meta_mirror *mirror, struct meta_record_op *op,
                          const struct meta_record_arguments *arguments) {
     const struct mirror_node *node = mirror_copy_find(&mirror->copy, arguments->path);

@@ -26,7 +26,7 @@ struct meta_mirror_options {
     bool (*has)(struct rt_bytes path);
 };
 
-// RT_EINVAL: the list of servers is malformed.
+// Fails with RT_EINVAL if the list of servers is malformed.
 rt_err meta_mirror_open(struct rt_loop *loop, const struct meta_mirror_options *options,
                         struct meta_mirror **mirror, struct rt_why *why);
 struct meta_records_mount *meta_mirror_mount(struct meta_mirror *mirror);

@@ -103,7 +103,7 @@ static int32_t node_update(struct mirror_node *node, const struct meta_record_op
 static void scan_continue(struct mirror_copy *copy);
 static void maybe_closed(struct mirror_copy *copy);
 
-// The copy lacks something, so it is not trusted until another scan is complete.
+// Abandons the scan. The copy lacks something, so it is not trusted until another scan is complete.
 static void scan_abandon(struct mirror_copy *copy, struct rt_bytes path, rt_err err) {
     if (copy->closed) return;
     rt_log_error(copy->options.name, "records cannot be copied; trying again path=%.*s err=%s",

@@ -47,8 +47,8 @@ struct mirror_node {
 };
 
 struct mirror_copy {
-    // The owner sets these two before mirror_copy_open.
-    // The result of a fetch is in the copy, unless `err` says why not. Empties fetch->waiting.
+    // The owner sets these two before mirror_copy_open. `fetched` is called when the result of a
+    // fetch is in the copy, or `err` says why not; it empties fetch->waiting.
     void (*fetched)(struct mirror_copy *copy, struct mirror_fetch *fetch, rt_err err);
     void (*scanned)(struct mirror_copy *copy);
 

@@ -44,8 +44,8 @@ static void verify_answered(struct meta_record_request *request, int32_t zk_err,
     meta_request_go(request, compare_step);
 }
 
-// Callers take RT_ETOOBIG for a change that was not made, but an earlier attempt may have reached a
-// server that accepted it.
+// Checks whether the change was made. Callers take RT_ETOOBIG to mean that it was not, but an
+// earlier attempt may have reached a server that accepted it.
 static void verify_step(struct meta_record_request *request) {
     request->answered = verify_answered;
     if (!meta_retry_op_has_client(&request->retry)) return;
@@ -110,7 +110,7 @@ static void create_step(struct meta_record_request *request) {
                 request->is_ephemeral ? PROTO_ZK_MODE_EPHEMERAL : 0);
 }
 
-// Without bytes the data are "". NULL is another value, with which Pulsar's brokers fail.
+// Stores empty data as "". NULL is a different value, on which Pulsar's brokers fail.
 static void data_keep(struct meta_record_request *request, struct rt_bytes data) {
     rt_buf_reserve(&request->data, data.size + 1);
     rt_buf_append(&request->data, data);
@@ -194,7 +194,8 @@ static void version_answered(struct meta_record_request *request, int32_t zk_err
     meta_request_end(request, zk_err ? meta_err_from_zk(zk_err) : RT_OK);
 }
 
-// The leader answers a transaction, so no server that lags can confirm an old version.
+// Checks the version in a transaction. The leader answers that, so no lagging server can confirm an
+// old version.
 static void version_step(struct meta_record_request *request) {
     const struct proto_zk_op check = {
         .opcode = PROTO_ZK_OP_CHECK, .versioned = {rt_buf_bytes(&request->path), request->version}};
@@ -335,7 +336,7 @@ static void count_answered(struct meta_record_request *request, int32_t zk_err,
                            const struct proto_zk_reply *reply) {
     if (zk_err) return meta_request_end(request, meta_err_from_zk(zk_err));
     const struct proto_zk_stat *stat = &reply->body.stat;
-    // The server counts creations and deletions together.
+    // cversion counts creations and deletions together, so this derives the number of creations.
     request->creates = (int32_t)(((uint32_t)stat->cversion + (uint32_t)stat->children) / 2);
     meta_request_go(request, same_step);
 }
@@ -348,8 +349,9 @@ static void count_step(struct meta_record_request *request) {
                        meta_retry_op_replied);
 }
 
-// The record of this session is deleted without a count, since it stays until the session ends or
-// this process deletes it. At another attempt after a lost reply it may be another one.
+// Deletes a record of this session without counting the parent's nodes, since it stays until the
+// session ends or this process deletes it. On a retry after a lost reply it may be another record,
+// so then they are counted.
 static void own_step(struct meta_record_request *request) {
     if (!meta_retry_op_has_client(&request->retry)) return;
     bool is_own = request->session == meta_client_session_id(request->retry.client);

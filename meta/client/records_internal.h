@@ -15,7 +15,7 @@ struct meta_record_request {
     void (*answered)(struct meta_record_request *request, int32_t zk_err,
                      const struct proto_zk_reply *reply);
     void (*change)(struct meta_record_request *request);  // follows the check of `made_zxid`
-    // Follows if a change is refused as too large after an attempt whose reply was lost.
+    // Runs if a change is refused as too large after an attempt whose reply was lost.
     void (*verify)(struct meta_record_request *request);
     struct meta_client_watch *watch;
     int32_t version;

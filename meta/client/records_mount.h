@@ -25,8 +25,9 @@ struct meta_record_arguments {
     struct rt_arena *arena;
     struct meta_client_watch *watch;
     meta_record_done_fn *done;
-    // Write and delete: the record that is meant, as a read or its creation has returned it; 0:
-    // any. RT_EAGAIN if it was deleted and created again, which its version does not show.
+    // For write and delete: identifies the record, as a read or its creation has returned it; 0:
+    // any. The change fails with RT_EAGAIN if the record was deleted and created again, which its
+    // version does not show.
     int64_t made_zxid;
     bool needs_parent;  // create: a missing parent gives RT_ENOTFOUND
     // Create: the ancestor whose path has this size must have `version`, or neither the record nor

@@ -23,7 +23,7 @@ struct meta_retry_kind {
     void (*step)(struct meta_retry_op *retry);
     void (*answered)(struct meta_retry_op *retry, int32_t zk_err,
                      const struct proto_zk_reply *reply);
-    // The operation has failed for good or was abandoned. The callback frees it.
+    // Called when the operation has failed for good or was abandoned. The callback frees it.
     void (*ended)(struct meta_retry_op *retry, rt_err err);
 };
 
@@ -45,8 +45,8 @@ void meta_retry_queue_set_client(struct meta_retry_queue *retries, struct meta_c
 void meta_retry_op_init(struct meta_retry_op *retry, struct meta_retry_queue *retries,
                         const struct meta_retry_kind *kind);
 void meta_retry_op_fini(struct meta_retry_op *retry);
-// Called at the start of each step. True: retry->client can be used. False: the operation is
-// parked, and the step runs again once there is a client.
+// Called at the start of each step. Returns true if retry->client can be used. Otherwise the
+// operation is parked, and the step runs again once there is a client.
 bool meta_retry_op_has_client(struct meta_retry_op *retry);
 // The completion callback of every request that a step sends with retry->op.
 void meta_retry_op_replied(struct meta_client_op *op, rt_err err,

@@ -112,7 +112,7 @@ static rt_err security_make(const struct meta_security_values *values, const cha
 
 // LOADING
 
-// The first error of a report is enough to find the others.
+// Copies only the first error of a report, which is enough to find the others.
 static rt_err first_error_copy(const struct rt_config_report *report, struct rt_why *why) {
     struct rt_bytes rest = rt_buf_bytes(&report->text);
     while (rest.size) {

@@ -38,7 +38,8 @@ struct meta_security_source {
 // what it needs. The error names the key.
 rt_err meta_security_open_now(const struct meta_security_source *source,
                               struct meta_security **security, struct rt_why *why);
-// The same for a command without a configuration file, which finds the keys in its environment.
+// Like meta_security_open_now, for a command without a configuration file, which finds the keys in
+// its environment.
 rt_err meta_security_from_environment_now(const char *const *environment, const char *ledgers_root,
                                           struct meta_security **security, struct rt_why *why);
 void meta_security_free(struct meta_security *security);  // NULL is allowed

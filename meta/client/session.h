@@ -25,8 +25,8 @@ struct meta_session_chain {
 };
 
 // Copies `options` and its list of servers, and borrows its TLS settings and logins. The session
-// sets `on_state` and `owner` itself. `name` is a static text for log lines and metrics.
-// RT_EINVAL: the list of servers is malformed.
+// sets `on_state` and `owner` itself. `name` is a static text for log lines and metrics. Fails with
+// RT_EINVAL if the list of servers is malformed.
 rt_err meta_session_chain_open(struct meta_session_chain *session, struct rt_loop *loop,
                                const char *name, const struct meta_client_options *options,
                                struct rt_why *why);

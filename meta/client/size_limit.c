@@ -6,7 +6,8 @@
 
 enum {
     ANNOUNCED_MIN = 1024,  // the lowest jute.maxbuffer of geminga meta
-    // A server that restarts again and again must not look like one with a tiny limit.
+    // Only larger requests are blamed for a disconnect, so that a server that keeps restarting does
+    // not look like one with a tiny limit.
     SUSPECT_SIZE_MIN = 512 << 10,
     STRIKES_MAX = 3,
     TTL_MIN_S = 60,
@@ -31,7 +32,7 @@ size_t meta_client_data_size_max(const struct meta_client *client) {
            PROTO_ZK_DATA_REPLY_OVERHEAD;
 }
 
-// A request has its path and less than the overhead of a reply besides the data.
+// Besides its data, a request has its path and less overhead than a reply.
 size_t meta_client_record_size_max(const struct meta_client *client, struct rt_bytes path) {
     size_t frame = PROTO_ZK_PULSAR_FRAME_SIZE_MAX,
            overhead = PROTO_ZK_DATA_REPLY_OVERHEAD + path.size;
@@ -58,7 +59,8 @@ void meta_size_limit_answered(struct meta_client *client, size_t request_size) {
 
 // INFERRING THE LIMIT
 
-// Many records grow towards the limit in small steps. The margin spares each of them its own try.
+// Subtracts a margin. Many records grow towards the limit in small steps, and the margin saves each
+// of them its own failed attempt.
 static size_t below(size_t size) {
     return size - size / 16;
 }

@@ -34,8 +34,8 @@ struct proto_amqp_frame {
 
 // Returns the whole size of the frame at the start of `have`, or 0 if its head is not complete.
 size_t proto_amqp_frame_measure(struct rt_bytes have);
-// `bytes` is one whole frame. RT_EPROTO: a wrong size or end byte. RT_EUNSUPPORTED: an unknown
-// type. Type and channel are set in both cases.
+// Decodes `bytes`, which is one whole frame. Fails with RT_EPROTO for a wrong size or end byte, and
+// with RT_EUNSUPPORTED for an unknown type. Type and channel are set in both cases.
 rt_err proto_amqp_frame_decode(struct rt_bytes bytes, struct proto_amqp_frame *frame);
 
 // The caller adds the payload and PROTO_AMQP_FRAME_END.
@@ -50,7 +50,8 @@ struct proto_amqp_content_header {
     struct rt_bytes properties;  // flags and values, not checked yet
 };
 
-// RT_EPROTO: the payload is too short. RT_EUNSUPPORTED: the class is not basic.
+// Fails with RT_EPROTO if the payload is too short, and with RT_EUNSUPPORTED if the class is not
+// basic.
 rt_err proto_amqp_content_header_decode(struct rt_bytes payload,
                                         struct proto_amqp_content_header *header);
 // Writes the whole frame.

@@ -107,7 +107,8 @@ const char *proto_amqp_method_name(uint32_t id) {
 
 // DECODING
 
-// Neighbouring bits share a byte, and no method has more than eight. Returns the last of them.
+// Reads neighbouring bit fields, which share one byte: no method has more than eight. Returns the
+// last of these fields.
 static const uint16_t *bits_read(struct rt_reader *r, const uint16_t *field,
                                  struct proto_amqp_method *method) {
     for (unsigned bits = rt_read_u8(r); type_of(*field) == BIT; field++, bits >>= 1)

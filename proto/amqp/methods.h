@@ -116,8 +116,9 @@ struct proto_amqp_method {
 
 const char *proto_amqp_method_name(uint32_t id);  // "queue.declare-ok"; "unknown" for other ids
 
-// Decodes the payload of a method frame, and borrows from it. RT_EUNSUPPORTED: an unknown method.
-// RT_EPROTO: bytes are missing or left over. RT_EINVAL: a table is not valid. `id` is always set.
+// Decodes the payload of a method frame, and borrows from it. Fails with RT_EUNSUPPORTED for an
+// unknown method, RT_EPROTO if bytes are missing or left over, and RT_EINVAL if a table is not
+// valid. `id` is always set.
 rt_err proto_amqp_method_decode(struct rt_bytes payload, struct proto_amqp_method *method);
 
 // Writes the whole frame, which has proto_amqp_method_size bytes.

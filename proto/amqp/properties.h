@@ -36,10 +36,12 @@ struct proto_amqp_properties {
         message_id, type, user_id, app_id, cluster_id;
 };
 
-// Borrows from `bytes`. RT_EPROTO: the values do not match the flags, or the headers are not valid.
+// Decodes the properties, borrowing from `bytes`. Fails with RT_EPROTO if the values do not match
+// the flags, or the headers are not valid.
 rt_err proto_amqp_properties_decode(struct rt_bytes bytes,
                                     struct proto_amqp_properties *properties);
-// The same for bytes that were decoded before. It does not walk through the headers.
+// Like proto_amqp_properties_decode, for bytes that were decoded before. It does not walk through
+// the headers.
 void proto_amqp_properties_read(struct rt_bytes bytes, struct proto_amqp_properties *properties);
 void proto_amqp_properties_encode(struct rt_writer *w,
                                   const struct proto_amqp_properties *properties);

@@ -151,7 +151,8 @@ const char *proto_amqp_value_type_name(const struct proto_amqp_value *value) {
     return types[letter_of(value)].name;
 }
 
-// Takes the digits that the type always keeps, and all digits only if these change the value.
+// Prints the digits that the type always preserves, or all digits if that shorter form would change
+// the value.
 static void real_print(struct rt_buf *out, double real, bool is_single) {
     char text[32];
     snprintf(text, sizeof(text), "%.*g", is_single ? FLT_DIG : DBL_DIG, real);

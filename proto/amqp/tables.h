@@ -66,7 +66,7 @@ size_t proto_amqp_put_begin(struct rt_buf *out, const char *name, enum proto_amq
 void proto_amqp_put_end(struct rt_buf *out, size_t begun);
 
 // COMPARING valid tables and their values. Values are equal if they have the same kind and value,
-// whatever their letters: 1, 1.0 and "1" differ. The order of a table's fields does not count.
+// whatever their type letters: 1, 1.0 and "1" differ. The order of a table's fields does not count.
 
 bool proto_amqp_value_equal(const struct proto_amqp_value *a, const struct proto_amqp_value *b);
 bool proto_amqp_table_equal(struct rt_bytes a, struct rt_bytes b);

@@ -93,13 +93,14 @@ struct proto_bk_request {
     struct rt_bytes plugin, auth_payload;  // auth
 };
 
-// Recognises the version by the first byte: 0x0a in v3, the version number in v2. RT_EPROTO:
-// truncated, contradictory, or an operation that v2 does not have; the connection has to be closed.
-// Of a packet with a v2 version above 2 only the header is decoded.
+// Decodes a request, and recognises the version by the first byte: 0x0a in v3, the version number
+// in v2. Fails with RT_EPROTO if it is truncated, inconsistent, or an operation that v2 does not
+// have; the connection has to be closed then. Of a packet with a v2 version above 2 only the header
+// is decoded.
 rt_err proto_bk_request_decode(struct rt_bytes packet, struct proto_bk_request *request);
 // Encodes a packet without its length word. An add is encoded without its body, which is last in
-// both versions: the caller sends *body_behind bytes after it. RT_EUNSUPPORTED: this version does
-// not have the operation.
+// both versions: the caller sends *body_behind bytes after it. Fails with RT_EUNSUPPORTED if this
+// version does not have the operation.
 rt_err proto_bk_request_encode(const struct proto_bk_request *request, struct rt_writer *w,
                                size_t *body_behind);
 
@@ -134,8 +135,8 @@ struct proto_bk_entry_group {
     // Entries in a sequence; distance between two starts, 0 if there is one sequence.
     int32_t size, period;
 };
-// Appends struct proto_bk_entry_group, which take no more memory than the encoded bytes. RT_EPROTO:
-// invalid, overlapping or unordered groups. entry_groups.h searches and encodes them.
+// Appends struct proto_bk_entry_group, which take no more memory than the encoded bytes. Fails with
+// RT_EPROTO for invalid, overlapping or unordered groups. entry_groups.h searches and encodes them.
 rt_err proto_bk_entry_groups_decode(struct rt_bytes bytes, struct rt_buf *groups);
 
 #endif

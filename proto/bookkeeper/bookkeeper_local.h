@@ -14,7 +14,8 @@
 
 enum { PROTO_BK_V2_ADD_HEAD = 24 };  // size of a v2 add request before the entry
 
-// `address`: "tcp://host:port". Returns false if the other one does not fit into `size`.
+// Writes the in-process address for `address`, which is "tcp://host:port", to `local`. Returns
+// false if it does not fit into `size`.
 static inline bool proto_bk_local_address(const char *address, char *local, size_t size) {
     int length = snprintf(local, size, "%s%s", PROTO_BK_LOCAL_ADDRESS, address + strlen("tcp://"));
     return length > 0 && (size_t)length < size;

@@ -12,7 +12,7 @@
 #define PROTO_BOOKIE_IN_DOUBT "geminga.inDoubt"
 // Names the bookie's ports that need no login, as text for people. Missing: there are none.
 #define PROTO_BOOKIE_OPEN_PORTS "geminga.openPorts"
-// The earliest end of the bookie's certificates, as "TIME FILE". Missing: it has none.
+// The earliest expiry of the bookie's certificates, as "TIME FILE". Missing: it has none.
 #define PROTO_BOOKIE_CERTIFICATE_END "geminga.certificateEnd"
 // What the bookie's process is short of, as in runtime/metrics/scarcity.h. Missing: nothing.
 #define PROTO_BOOKIE_SHORT_OF "geminga.shortOf"

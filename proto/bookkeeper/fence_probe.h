@@ -4,8 +4,9 @@
 
 #include <stdint.h>
 
-// A plain read of this entry, which no ledger reaches, is answered with EFENCED if the ledger is
-// fenced. Otherwise, and by bookies of Apache and of release 0.3, it is answered like any other.
+// A plain read of this entry id, which no ledger reaches, is answered with EFENCED if the ledger is
+// fenced. Otherwise, and by bookies of Apache and of release 0.3, it is answered like any other
+// read.
 #define PROTO_BK_FENCE_PROBE INT64_MAX
 
 #endif

@@ -12,7 +12,7 @@
 enum { PROTO_ENTRY_HEAD = 32, PROTO_ENTRY_DIGEST_MAX = 20, PROTO_ENTRY_KEY = 20 };
 enum { PROTO_ENTRY_CRC32C_HEAD = PROTO_ENTRY_HEAD + 4 };  // with a CRC32C digest
 
-// With the numbers of ledger metadata.
+// The values are those that ledger metadata use.
 enum proto_digest {
     PROTO_DIGEST_CRC32 = 1,
     PROTO_DIGEST_MAC,
@@ -54,12 +54,12 @@ size_t proto_entry_head_summed(const struct proto_entry *entry, size_t payload_s
 // Returns the CRC32C of a whole entry without reading its payload. `head` is the part in front of
 // the payload, with a correct CRC32C digest.
 uint32_t proto_entry_crc32c(struct rt_bytes head, size_t payload_size);
-// Checks and decodes a stored entry. RT_ECORRUPT: too short, wrong digest, or the entry of another
-// ledger or with another id; `entry` -1 accepts any id.
+// Checks and decodes a stored entry. Fails with RT_ECORRUPT if it is too short, has a wrong digest,
+// or belongs to another ledger or id; `entry` -1 accepts any id.
 rt_err proto_entry_open(const struct proto_ledger_keys *keys, struct rt_bytes body, int64_t ledger,
                         int64_t entry, struct proto_entry *out);
-// The part that bookies read; they do not know the keys. RT_EPROTO: shorter than ids and LAC, or a
-// negative id.
+// The fields of an entry that bookies read; they do not know the keys. Decoding fails with
+// RT_EPROTO if the entry is shorter than ids and LAC, or an id is negative.
 struct proto_entry_ids {
     int64_t ledger, entry, lac;
 };

@@ -46,7 +46,7 @@ struct proto_rack_check proto_rack_check_decode(struct rt_bytes bytes);
 // The pin of a backup, an ephemeral record. While it exists, bookies keep the entries of ledgers
 // that have been deleted since its creation. Only Geminga reads it.
 #define PROTO_PIN_PATH "/underreplication/pin"
-// The pin of a standby cluster. It differs in that each write of the record begins a new pin.
+// The pin of a standby cluster. Unlike a backup's pin, each write of the record begins a new pin.
 #define PROTO_STANDBY_PIN_PATH "/underreplication/standby-pin"
 
 // The record of the bookies that are being drained: their ids, one in each line. Its bookies stay

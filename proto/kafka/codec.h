@@ -23,7 +23,7 @@ enum {
     PROTO_KAFKA_ITEMS_MAX = 200000,
 };
 
-// What the arrays of a request have, at all depths together.
+// Counts of the items in all arrays of a request, at any depth.
 struct proto_kafka_counts {
     size_t names;  // items that are, or begin with, a string or a uuid: topics, groups, members
     size_t items;  // the others, such as partitions, but not single bytes. Also tagged fields.
@@ -70,9 +70,9 @@ void *proto_kafka_new(struct rt_arena *arena, const struct proto_kafka_table *ta
 #define PROTO_KAFKA_NEW(arena, name, count) \
     ((struct proto_kafka_##name *)proto_kafka_new(arena, &proto_kafka_##name##_table, count))
 
-// A `frame` is without its length. Decoded messages borrow from it. RT_ECORRUPT: it is malformed.
-// RT_ETOOBIG: it has more items, or its structs take more memory, than a message may. Bytes behind
-// the last field are ignored, as in Kafka.
+// A `frame` excludes its length, and decoded messages borrow from it. Decoding fails with
+// RT_ECORRUPT if it is malformed, and with RT_ETOOBIG if it has more items, or its structs take
+// more memory, than a message may. Bytes after the last field are ignored, as in Kafka.
 
 // Reads the fields that the headers of all versions have.
 rt_err proto_kafka_header_decode(struct rt_bytes frame, struct proto_kafka_header *header);
@@ -86,7 +86,7 @@ void proto_kafka_response_encode(const struct proto_kafka_api *api,
                                  const struct proto_kafka_header *request, const void *response,
                                  struct rt_buf *out, struct rt_buf *gaps);
 
-// The side of a client.
+// The functions for the client's side.
 void proto_kafka_request_encode(const struct proto_kafka_api *api,
                                 const struct proto_kafka_header *header, const void *request,
                                 struct rt_buf *out);

@@ -8,7 +8,8 @@ static inline bool proto_kafka_api_covers(const struct proto_kafka_api *api, int
     return version >= api->version_min && version <= api->version_max;
 }
 
-// A client has to read the response to ApiVersions before it knows the broker's versions.
+// The response to ApiVersions never has tags in its header, since a client has to read it before it
+// knows the broker's versions.
 static inline bool proto_kafka_response_header_has_tags(const struct proto_kafka_api *api,
                                                         int16_t version) {
     return version >= api->first_flexible && api->key != proto_kafka_api_versions_api.key;

@@ -4,8 +4,8 @@
 #include "proto/kafka/codec_private.h"
 
 enum {
-    // Beyond the limit of a request, the structs of a response or a stored record may take this
-    // many bytes for each of its bytes. An empty string grows most.
+    // Beyond the limit for a request, the structs of a response or a stored record may take this
+    // many bytes per encoded byte. An empty string grows most.
     GROWTH_MAX = sizeof(struct rt_bytes),
 };
 

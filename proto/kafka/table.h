@@ -105,7 +105,7 @@ void proto_kafka_integer_set(enum proto_kafka_kind kind, void *member, int64_t v
 
 // TYPES
 
-// Each is its shape, its kind, its type in C and its table.
+// Each type expands to its shape, its kind, its type in C and its table.
 #define PROTO_KAFKA_TYPE_boolean ONE, BOOL, bool, NULL
 #define PROTO_KAFKA_TYPE_int8 ONE, INT8, int8_t, NULL
 #define PROTO_KAFKA_TYPE_int16 ONE, INT16, int16_t, NULL

@@ -64,7 +64,7 @@ static const struct {
     [PROTO_MQTT_WILDCARDS_NOT_SUPPORTED] = {"wildcards not supported", SUBACK | DISCONNECT},
 };
 
-// The first row of a return code is its meaning.
+// If a return code has several rows, the first one gives its reason code.
 static const struct {
     uint8_t return_code, code;
 } return_codes[] = {

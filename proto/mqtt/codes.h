@@ -90,8 +90,8 @@ const char *proto_mqtt_code_text(uint8_t code);
 // Whether MQTT 5 has the code for packets of this type.
 bool proto_mqtt_code_is_allowed(uint8_t code, enum proto_mqtt_type type);
 
-// The return code of a CONNACK before MQTT 5. Returns false if the server closes without one, as
-// after a malformed packet.
+// Converts a reason code to the return code of a CONNACK before MQTT 5. Returns false if the server
+// closes without one, as after a malformed packet.
 bool proto_mqtt_code_to_v3(uint8_t code, uint8_t *return_code);
 // Returns false for an unknown return code.
 bool proto_mqtt_code_from_v3(uint8_t return_code, uint8_t *code);

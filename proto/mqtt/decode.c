@@ -34,7 +34,8 @@ rt_err proto_mqtt_measure(struct rt_bytes have, size_t *size) {
 
 // FIELDS
 
-// A reader that has failed yields zeroes, which must not be taken for further faults.
+// Records only the first fault, since a reader that has failed yields zeroes, which would look like
+// further faults.
 static void refuse(struct decoder *d, uint8_t code, const char *problem) {
     if (rt_reader_failed(&d->r)) return;
     rt_reader_fail(&d->r);
@@ -171,7 +172,7 @@ static void read_connack(struct decoder *d) {
     if (flags > 1) malformed(d, "reserved flags of CONNACK are set");
     packet->session_present = flags;
     packet->code = rt_read_u8(&d->r);
-    // A server without MQTT 5 refuses it in its own layout.
+    // A server without MQTT 5 refuses a CONNECT of version 5 with a CONNACK in the older layout.
     if (is_v5(d) && (rt_reader_left(&d->r) || !packet->code)) {
         check_code(d, packet->code);
         read_properties(d);
@@ -317,8 +318,8 @@ static bool read_remaining_length(struct decoder *d) {
     return width == proto_mqtt_varint_size(length);
 }
 
-// The flags are checked after the version is known, so that a CONNECT can be refused in it. 3.1
-// reserves no flags: its clients set DUP when they repeat a PUBREL or SUBSCRIBE.
+// The flags are checked after the version is known, so that a CONNECT can be refused in that
+// version. 3.1 reserves no flags: its clients set DUP when they repeat a PUBREL or SUBSCRIBE.
 static void read_header(struct decoder *d) {
     struct proto_mqtt_packet *packet = d->packet;
     unsigned first = rt_read_u8(&d->r);

@@ -13,7 +13,7 @@ enum {
 
 #define PROTO_MQTT_NEVER_EXPIRES UINT32_MAX  // as a session expiry
 
-// The byte of options behind a filter of SUBSCRIBE.
+// The byte of options after a filter of SUBSCRIBE.
 enum {
     PROTO_MQTT_OPTION_QOS = 0x03,
     PROTO_MQTT_OPTION_NO_LOCAL = 0x04,
@@ -59,7 +59,7 @@ struct proto_mqtt_packet {
 // DECODING
 
 // Sets *size to that of the packet at the start of `have`, or to 0 if the header is incomplete.
-// RT_EPROTO: the length has more than four bytes, which makes a malformed packet.
+// Fails with RT_EPROTO if the length has more than four bytes, which makes the packet malformed.
 rt_err proto_mqtt_measure(struct rt_bytes have, size_t *size);
 
 // Decodes exactly one packet. Returns 0, or the reason code with which the receiver closes.
@@ -92,7 +92,7 @@ void proto_mqtt_put_filter(struct rt_writer *w, struct rt_bytes filter);
 void proto_mqtt_encode(struct rt_writer *w, const struct proto_mqtt_packet *packet);
 size_t proto_mqtt_encoded_size(const struct proto_mqtt_packet *packet);
 
-// The same for a PUBACK, PUBREC, PUBREL or PUBCOMP without properties.
+// Like proto_mqtt_encode, for a PUBACK, PUBREC, PUBREL or PUBCOMP without properties.
 void proto_mqtt_encode_ack(struct rt_writer *w, enum proto_mqtt_version version,
                            enum proto_mqtt_type type, uint16_t id, uint8_t code);
 

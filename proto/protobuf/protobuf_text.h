@@ -14,8 +14,8 @@
 void proto_pb_text_encode(const struct proto_pb_message *message, const void *record,
                           struct rt_buf *out);
 
-// Sets absent members to zero. Strings and lists are allocated in the arena. RT_EPROTO: `why` names
-// the line.
+// Sets absent members to zero. Strings and lists are allocated in the arena. Fails with RT_EPROTO,
+// and `why` then names the line.
 rt_err proto_pb_text_decode(const struct proto_pb_message *message, struct rt_bytes text,
                             struct rt_arena *arena, void *record, struct rt_why *why);
 

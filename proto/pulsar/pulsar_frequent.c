@@ -11,13 +11,13 @@ static uint8_t *number_put(uint8_t *at, unsigned field, uint64_t value) {
     return at;
 }
 
-// An id without fields that are rare here.
+// Whether the id has none of the fields that are rare in these commands.
 static bool is_plain(const struct proto_pulsar_id *id) {
     return !id->has_batch_index && !id->has_batch_size && !id->has_first_chunk_message_id &&
            !id->ack_set_count;
 }
 
-// Its size fits into one byte.
+// Writes an id as a field. Its size always fits into one byte.
 static uint8_t *id_put(uint8_t *at, unsigned field, const struct proto_pulsar_id *id) {
     *at++ = (uint8_t)(field << 3 | LENGTH);
     uint8_t *begin = at + 1;

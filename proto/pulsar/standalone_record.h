@@ -26,7 +26,7 @@ struct proto_standalone_record {
     struct rt_bytes data;
 };
 
-// The record borrows from the value. RT_ECORRUPT: the value is not a record.
+// The record borrows from the value. Fails with RT_ECORRUPT if the value is not a record.
 rt_err proto_standalone_record_decode(struct rt_bytes value,
                                       struct proto_standalone_record *record);
 

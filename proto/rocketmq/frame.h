@@ -30,8 +30,8 @@ struct proto_rocketmq_header {
     size_t field_count;
 };
 
-// Reads the first PROTO_ROCKETMQ_KIND_BYTES behind the length of a frame of `frame_size` bytes.
-// False: the kind is unknown, or the header exceeds the frame or its limit.
+// Reads the first PROTO_ROCKETMQ_KIND_BYTES after the length of a frame of `frame_size` bytes.
+// Returns false if the kind is unknown, or the header exceeds the frame or its limit.
 bool proto_rocketmq_kind_decode(struct rt_bytes bytes, size_t frame_size, bool *is_binary,
                                 size_t *header_size);
 // The result borrows only from the arena. Values that are numbers or booleans become texts.
@@ -41,7 +41,7 @@ bool proto_rocketmq_header_decode(struct rt_bytes bytes, bool is_binary, struct 
 void proto_rocketmq_header_encode(const struct proto_rocketmq_header *header, size_t body_size,
                                   struct rt_buf *out);
 
-// `data` NULL: there is no such field.
+// Returns the value of a field, whose `data` is NULL if there is no such field.
 struct rt_bytes proto_rocketmq_field(const struct proto_rocketmq_header *header, const char *name);
 
 #endif

@@ -37,11 +37,12 @@ struct proto_rocketmq_message {
 };
 
 size_t proto_rocketmq_message_size(const struct proto_rocketmq_message *message);  // encoded
-// Appends a message as pulls, queries and checks have it. Topic and properties keep their limits.
+// Appends a message in the format of pulls, queries and checks. Topic and properties must be within
+// their limits.
 void proto_rocketmq_message_encode(const struct proto_rocketmq_message *message,
                                    struct rt_buf *out);
 // Takes the next message from the body of a batch, and sets only `flag`, `body` and `properties`.
-// False: it is malformed.
+// Returns false if it is malformed.
 bool proto_rocketmq_batch_next(struct rt_bytes *batch, struct proto_rocketmq_message *message);
 // Writes the `msgId` of a receipt, without a NUL.
 void proto_rocketmq_id_encode(struct proto_rocketmq_host host, int64_t locator,
@@ -54,8 +55,8 @@ bool proto_rocketmq_property_next(struct rt_bytes *properties, struct rt_bytes *
                                   struct rt_bytes *value);
 // Returns the last value with this name. Empty: there is none.
 struct rt_bytes proto_rocketmq_property(struct rt_bytes properties, const char *name);
-// Appends nothing, and returns false, if the name or the value has one of the two bytes, or if
-// `properties` would exceed its limit.
+// Appends a property. Appends nothing, and returns false, if the name or the value contains byte 1
+// or 2, or if `properties` would exceed its limit.
 bool proto_rocketmq_property_append(struct rt_buf *properties, struct rt_bytes name,
                                     struct rt_bytes value);
 

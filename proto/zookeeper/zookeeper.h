@@ -169,10 +169,10 @@ struct proto_zk_request {
 // True for multi, multiRead and putNodes, which consist of repeated headers and records.
 bool proto_zk_opcode_is_multi(int32_t opcode);
 
-// RT_EPROTO: no valid header; close the connection. After the other errors xid and opcode are set.
-// RT_EUNSUPPORTED: clients may not use this opcode; answer UNIMPLEMENTED with zxid -1, then close.
-// RT_EINVAL: the record cannot be decoded, or a multi has an operation that it must not have;
-// answer MARSHALLINGERROR and continue.
+// Fails with RT_EPROTO if there is no valid header: close the connection. After the other errors
+// xid and opcode are set. With RT_EUNSUPPORTED clients may not use this opcode: answer
+// UNIMPLEMENTED with zxid -1, then close. With RT_EINVAL the record cannot be decoded, or a multi
+// has a forbidden operation: answer MARSHALLINGERROR and continue.
 rt_err proto_zk_request_decode(struct rt_bytes payload, struct rt_arena *arena,
                                struct proto_zk_request *request);
 void proto_zk_request_encode(const struct proto_zk_request *request, struct rt_writer *w);
@@ -226,7 +226,8 @@ struct proto_zk_reply {
 rt_err proto_zk_reply_header_decode(struct rt_reader *r, struct proto_zk_reply_header *header);
 void proto_zk_reply_header_encode(const struct proto_zk_reply_header *header, struct rt_writer *w);
 
-// A reply with an error in its header has no body. RT_EPROTO: the body does not match the opcode.
+// A reply with an error in its header has no body. Fails with RT_EPROTO if the body does not match
+// the opcode.
 rt_err proto_zk_reply_body_decode(struct rt_reader *r, int32_t opcode, struct rt_arena *arena,
                                   struct proto_zk_reply *reply);
 

@@ -82,7 +82,7 @@ static bool option_read(struct words *words, struct proto_zk_jaas *jaas) {
     return true;
 }
 
-// Reads behind the "{". `jaas`: NULL in a section that is skipped.
+// Reads a section from after its "{". `jaas` is NULL for a section that is skipped.
 static rt_err section_read(struct words *words, struct proto_zk_jaas *jaas, struct rt_why *why) {
     while (*next_word(words) && !is_word(words, "}")) {
         if (jaas && !is_word(words, digest_module))

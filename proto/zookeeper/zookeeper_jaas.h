@@ -22,7 +22,8 @@ struct proto_zk_jaas {
     struct proto_zk_jaas_option *first, *last;
 };
 
-// Fills a zeroed `jaas`, in the arena. RT_EUNSUPPORTED: the section has another login module.
+// Fills a zeroed `jaas`, in the arena. Fails with RT_EUNSUPPORTED if the section has another login
+// module.
 rt_err proto_zk_jaas_parse(struct rt_bytes text, const char *section, struct rt_arena *arena,
                            struct proto_zk_jaas *jaas, struct rt_why *why);
 const char *proto_zk_jaas_find(const struct proto_zk_jaas *jaas, const char *name);  // NULL: none

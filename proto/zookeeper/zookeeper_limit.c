@@ -1,9 +1,9 @@
 #include "proto/zookeeper/zookeeper_limit.h"
 
-// Of the handshake's records, with a whole password and the readOnly byte.
+// Sizes of the handshake's records, with a whole password and the readOnly byte.
 enum { CONNECT_SIZE = 45, CONNECTED_SIZE = 37 };
 
-// Reads the record and the magic number behind it.
+// Skips the record, and returns whether the magic number follows it.
 static bool magic_follows(struct rt_reader *r, size_t record_size) {
     (void)rt_read_bytes(r, record_size);
     return rt_read_be32(r) == PROTO_ZK_LIMIT_MAGIC && !rt_reader_failed(r);

@@ -7,7 +7,7 @@ enum { MAGIC = 0x5a4b534e, VERSION = 2 };  // "ZKSN"
 
 #define SLASH RT_BYTES_LITERAL("/")
 
-// Moves behind an item with these bytes.
+// Advances the position past an item that consists of these bytes.
 static void advance(struct proto_zk_snapshot *snapshot, const struct proto_zk_item *item,
                     struct rt_bytes bytes) {
     snapshot->adler = proto_zk_adler(snapshot->adler, bytes);

@@ -66,8 +66,8 @@ struct proto_zk_snapshot {
 #define PROTO_ZK_SNAPSHOT_START ((struct proto_zk_snapshot){.adler = PROTO_ZK_ADLER_START})
 
 // Decodes the next item and removes its bytes from `input`; the item borrows from them. After an
-// error nothing has changed. RT_EAGAIN: `input` has no complete item. RT_ECORRUPT: a wrong header,
-// count, path or seal. Do not call it behind DIGEST.
+// error nothing has changed. Fails with RT_EAGAIN if `input` has no complete item, and with
+// RT_ECORRUPT for a wrong header, count, path or seal. Do not call it after DIGEST.
 rt_err proto_zk_snapshot_decode(struct proto_zk_snapshot *snapshot, struct rt_bytes *input,
                                 struct rt_arena *arena, struct proto_zk_item *item);
 // Appends an item. The items must come in the order of the table.
@@ -78,7 +78,8 @@ void proto_zk_snapshot_encode(struct proto_zk_snapshot *snapshot, const struct p
 // this header, then blocks. Each is an int size and a raw snappy block.
 enum { PROTO_ZK_SNAPPY_HEADER_SIZE = 16, PROTO_ZK_SNAPPY_BLOCK_MAX = 16 << 20 };
 bool proto_zk_snappy_header_is_valid(struct rt_bytes header);
-// Removes a block from `input`. RT_EAGAIN: it is not complete. RT_ECORRUPT: a size is too large.
+// Removes a block from `input`. Fails with RT_EAGAIN if it is not complete, and with RT_ECORRUPT if
+// a size is too large.
 rt_err proto_zk_snappy_block_decode(struct rt_bytes *input, struct rt_bytes *block,
                                     size_t *plain_size);
 

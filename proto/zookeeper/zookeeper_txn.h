@@ -35,8 +35,8 @@ bool proto_zk_log_header_is_valid(struct rt_bytes header);
 // Returns the size of the whole record that begins with `head`. 0: `head` is too short, or no
 // record can begin with it.
 size_t proto_zk_record_size(struct rt_bytes head);
-// Verifies the record at the start of `bytes`. RT_EAGAIN: the record lacks its last byte, as after
-// an interrupted write. RT_ECORRUPT: the record is complete, and its checksum is wrong.
+// Verifies the record at the start of `bytes`. Fails with RT_EAGAIN if it lacks its last byte, as
+// after an interrupted write, and with RT_ECORRUPT if it is complete but its checksum is wrong.
 rt_err proto_zk_record_decode(struct rt_bytes bytes, struct rt_bytes *body);
 
 struct proto_zk_change {
@@ -60,8 +60,8 @@ struct proto_zk_txn {
     uint64_t digest;
 };
 
-// The transaction borrows from the body; its vectors lie in the arena. RT_ECORRUPT: the body does
-// not match its type. RT_EUNSUPPORTED: the table lacks the type.
+// The transaction borrows from the body; its vectors lie in the arena. Fails with RT_ECORRUPT if
+// the body does not match its type, and with RT_EUNSUPPORTED if the table lacks the type.
 rt_err proto_zk_txn_decode(struct rt_bytes body, struct rt_arena *arena, struct proto_zk_txn *txn);
 // A failed request has a zxid and changes nothing. One error fails a whole multi.
 bool proto_zk_txn_has_failed(const struct proto_zk_txn *txn);

@@ -82,7 +82,8 @@ bool rt_share_is_state(const struct rt_budget *share) {
     return share == &share->account->state;
 }
 
-// The new charge comes first, since the old one may be all that keeps the account.
+// Adds the new charge before it releases the old one, which may be all that keeps the account
+// alive.
 static bool charge_change(struct rt_charge *charge, struct rt_budget *budget, size_t bytes,
                           bool may_refuse) {
     size_t kept = charge->budget != budget ? 0 : charge->bytes < bytes ? charge->bytes : bytes;

@@ -41,7 +41,7 @@ void rt_fair_queue_remove(struct rt_fair_queue *turns, struct rt_fair_queue_memb
     rt_free(group);
 }
 
-// Returns the node that was the first.
+// Moves the first node to the end, and returns it.
 static struct rt_list *list_rotate(struct rt_list *list) {
     struct rt_list *first = list->next;
     rt_list_remove(first);

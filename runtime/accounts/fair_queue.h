@@ -19,12 +19,13 @@ struct rt_fair_queue_member {
 
 // An empty queue holds no memory.
 void rt_fair_queue_init(struct rt_fair_queue *turns);
-// For a member that is not in the queue. The name of its group is copied.
+// Adds a member that is not in the queue. The name of its group is copied.
 void rt_fair_queue_add(struct rt_fair_queue *turns, struct rt_fair_queue_member *turn,
                        struct rt_bytes name);
 void rt_fair_queue_remove(struct rt_fair_queue *turns,
                           struct rt_fair_queue_member *turn);  // idempotent
-// For a queue that is not empty. The member stays in it, behind all others.
+// Returns the member whose turn it is, which stays in the queue, behind all others. The queue must
+// not be empty.
 struct rt_fair_queue_member *rt_fair_queue_next(struct rt_fair_queue *turns);
 
 #endif

@@ -19,7 +19,7 @@ struct rt_quota {
 struct rt_quota rt_quota_get(const struct rt_account *account, enum rt_quota_kind kind);
 // Cheap enough for each message.
 bool rt_quota_is_reached(const struct rt_account *account, enum rt_quota_kind kind);
-// Writes that make room elsewhere go on beyond the limit, until this is true.
+// Writes that free capacity elsewhere may go on beyond the limit, until this returns true.
 bool rt_quota_is_reached_twice(const struct rt_account *account, enum rt_quota_kind kind);
 // Leaves `held` as it is.
 void rt_quota_set(struct rt_account *account, enum rt_quota_kind kind, struct rt_quota quota);
@@ -30,7 +30,7 @@ void rt_quota_hold(struct rt_account *account, enum rt_quota_kind kind, int64_t 
 bool rt_quota_try_hold(struct rt_account *account, enum rt_quota_kind kind, int64_t more);
 
 // A connection that several loops serve counts once, by its key. Both functions take a lock.
-// Returns NULL if the key is new and the quota of connections has no room.
+// Returns NULL if the key is new and the quota of connections is used up.
 struct rt_quota_key *rt_quota_key_enter(struct rt_account *account, const char *key);
 void rt_quota_key_leave(struct rt_account *account, struct rt_quota_key *key);
 

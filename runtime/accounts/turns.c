@@ -35,8 +35,9 @@ static void count(atomic_uint_fast64_t *counter, uint64_t more) {
     atomic_store_explicit(counter, value + more, memory_order_relaxed);
 }
 
-// Each connection has the account of a role for its first commands, and a monitor for its polls.
-// So little work must not shorten the slices of a tenant that is alone.
+// Whether a role's account has done too little work to count. Each connection uses one for its
+// first commands, and a monitor for its polls, and that must not shorten the time slices of a
+// tenant that is alone.
 static bool is_negligible(struct rt_account_loop *place, uint64_t now_ns) {
     if (!rt_account_name_is_role(place->account->name)) return false;
     uint64_t busy_ns = atomic_load_explicit(&place->busy_ns, memory_order_relaxed);

@@ -121,14 +121,15 @@ static rt_err lz4_expand(struct rt_expander *self, struct rt_bytes packed, size_
         rt_panic("lz4 cannot be initialised");
     rt_err err = lz4_frame_read(self->lz4, packed, size_max, plain);
     if (!err) return RT_OK;
-    // A reset would keep the content size of the failed frame, and the next frame would fail.
+    // Frees the context, since a reset would keep the content size of the failed frame, and the
+    // next frame would fail.
     (void)LZ4F_freeDecompressionContext(self->lz4);
     self->lz4 = NULL;
     return err;
 }
 
-// Begins again with more room if the output does not fit. Expanding as a stream would allocate the
-// window that the frame asks for, and copy everything out of it.
+// Starts again with a larger buffer if the output does not fit. Expanding as a stream would
+// allocate the window that the frame asks for, and copy everything out of it.
 static rt_err zstd_expand(struct rt_expander *self, struct rt_bytes packed, size_t size_max,
                           struct rt_buf *plain) {
     if (!self->zstd) self->zstd = ZSTD_createDCtx();
@@ -160,7 +161,7 @@ rt_err rt_framing_expand(struct rt_expander *expander, enum rt_framed_codec fram
     return RT_ECORRUPT;
 }
 
-// COMPRESSING. With room for the worst case, a codec fails only for lack of memory.
+// COMPRESSING. With a buffer for the worst case, a codec fails only for lack of memory.
 
 static void gzip_compress(struct rt_bytes plain, struct rt_buf *packed) {
     z_stream stream = {.next_in = (Bytef *)(uintptr_t)plain.data, .avail_in = (uInt)plain.size};

@@ -19,10 +19,10 @@ struct rt_expander;
 struct rt_expander *rt_expander_new(void);
 void rt_expander_free(struct rt_expander *expander);  // NULL is allowed
 
-// Both replace the contents of their buffer, and take less than 2 GiB.
+// The two functions below replace the contents of their output buffer, and accept less than 2 GiB.
 
-// RT_ETOOBIG: the data expand to more than `size_max` bytes. RT_ECORRUPT: they are malformed, cut
-// short or followed by other bytes, or there is no such framing.
+// Fails with RT_ETOOBIG if the data expand to more than `size_max` bytes, and with RT_ECORRUPT if
+// they are malformed, cut short or followed by other bytes, or there is no such framing.
 rt_err rt_framing_expand(struct rt_expander *expander, enum rt_framed_codec framing,
                          struct rt_bytes packed, size_t size_max, struct rt_buf *plain);
 void rt_framing_compress(enum rt_framed_codec framing, struct rt_bytes plain,

@@ -167,8 +167,8 @@ const char *rt_nearest_name(const char *name, const char *const *names, size_t c
 // case.
 bool rt_names_nearly_equal(const char *a, const char *b);
 
-// RT_EINVAL: the text is malformed (for durations also: not a whole number of units). RT_ETOOBIG:
-// the value does not fit.
+// These fail with RT_EINVAL if the text is malformed, or a duration is not a whole number of units,
+// and with RT_ETOOBIG if the value does not fit.
 rt_err rt_parse_size(struct rt_bytes text, uint64_t *bytes);
 rt_err rt_parse_duration(struct rt_bytes text, uint64_t unit_ns, uint64_t *in_units);
 

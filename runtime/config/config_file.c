@@ -76,8 +76,8 @@ char *rt_config_unquote(struct rt_config_loading *loading, const char *key, cons
     return text;
 }
 
-// Users mean text after " #" as a comment, although Java treats it as part of the value. In
-// passwords and tokens it is a part.
+// Cuts text after " #", which users mean as a comment, although Java treats it as part of the
+// value. Passwords and tokens keep it.
 static void cut_comment(struct rt_config_loading *loading, struct rt_properties *entry,
                         const char *where) {
     char *value = (char *)entry->value.data;
@@ -122,7 +122,7 @@ void rt_config_load_file(struct rt_config_loading *loading) {
     struct rt_buf text = {0};
     struct rt_why why = {{0}};
     if (rt_config_read_file(path, &text, &why)) {
-        // Both `why` and the report put the path in front.
+        // Skips the path at the start of `why`, since the report puts it in front, too.
         struct rt_bytes reason = rt_bytes_skip(rt_bytes_of(why.text), strlen(path) + 2);
         rt_config_say(loading->report, CONFIG_ERROR, path, "%s",
                       reason.size ? (const char *)reason.data : "cannot be read");

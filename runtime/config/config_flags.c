@@ -57,7 +57,7 @@ static bool is_service_url(const char *value) {
            strncmp(value, "sctp://", 7) == 0;
 }
 
-// A port that the Service does not have was set by the operator.
+// Whether the Service has this port. If not, the operator has set the variable.
 static bool is_service_port(const char *const *environment, struct rt_bytes service,
                             const char *port) {
     char url[CONFIG_NAME_SIZE];
@@ -97,7 +97,8 @@ static void unknown_variable(struct rt_config_loading *loading, const char *name
                   env_prefix, name, suggestion.text);
 }
 
-// An operator may have set GEMINGA_BROKER_SERVICE_PORT to the port that the Service has, too.
+// Reports that a Service's variable has no effect, since an operator may have set, say,
+// GEMINGA_BROKER_SERVICE_PORT to the same port that the Service has.
 static void service_note(struct rt_config_loading *loading, const char *name, const char *value) {
     const char *known = env_spelling(loading->table, name);
     if (known == name || is_service_url(value)) return;
@@ -126,7 +127,8 @@ static bool is_telling(const char *name) {
     return name[strcspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_.")] != '\0';
 }
 
-// Variables of other programs, such as BIND_ADDRESS, are written in capitals or with underscores.
+// Whether the name is spelled like a key. Variables of other programs, such as BIND_ADDRESS, are
+// written in capitals or with underscores.
 static bool is_written_as_key(const char *name) {
     return name[0] >= 'a' && name[0] <= 'z' && !strchr(name, '_');
 }
@@ -251,7 +253,7 @@ static void unknown_short_flag(struct rt_config_loading *loading, const char *ar
                                        "-- are no flags");
 }
 
-// Copies the name of a flag, which may have a value behind `=`. Returns that value, or NULL.
+// Copies the name of a flag, which may have a value after `=`. Returns that value, or NULL.
 static const char *flag_split(const char *argument, char flag[CONFIG_NAME_SIZE]) {
     const char *body = argument + strlen("--");
     const char *equals = strchr(body, '=');

@@ -87,7 +87,7 @@ static void warn_of_two(struct rt_config_loading *loading, const struct rt_confi
     }
 }
 
-// True: the earlier value remains in effect.
+// Returns true if the earlier value remains in effect.
 static bool loses(struct rt_config_loading *loading, const struct rt_config_given *old,
                   const char *name, const char *text, enum rt_config_rank rank) {
     if (old->option == CONFIG_NONE) return false;

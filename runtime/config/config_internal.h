@@ -20,7 +20,7 @@ union rt_option_value {
 // Parses one value and checks its bounds. `why` gets the problem, without the option's name.
 rt_err rt_option_parse(const struct rt_option *option, const char *text,
                        union rt_option_value *value, struct rt_why *why);
-// Whether this text leaves a BOOL to the value of another one, whose name is its `fallback`.
+// Whether this text makes a BOOL take the value of another option, whose name is its `fallback`.
 bool rt_option_follows(const struct rt_option *option, const char *text);
 void rt_option_store(const struct rt_option *option, void *config, union rt_option_value value);
 union rt_option_value rt_option_load(const struct rt_option *option, const void *config);

@@ -15,7 +15,8 @@ static bool is_given(const struct rt_config_loading *loading, int option) {
     return false;
 }
 
-// Loading has reported every problem before, so the caller drops the report.
+// Reads the sources again. The caller drops the report, since the first loading has reported every
+// problem.
 static void load_again(struct rt_config_loading *loading) {
     if (loading->source->file) rt_config_load_file(loading);
     if (loading->source->environment) rt_config_load_environment(loading);

@@ -87,7 +87,8 @@ static bool asks_for_protection(const char *key, const char *value) {
     return *value && strcmp(value, "false") != 0 && strcmp(value, "none") != 0;
 }
 
-// None of the other servers has such keys.
+// Whether the key has an inner capital or the prefix "geminga.", as no key of the other servers
+// has.
 static bool has_our_spelling(const char *key) {
     const char *capital = strpbrk(key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
     return (capital && capital != key) || strncmp(key, "geminga.", strlen("geminga.")) == 0;

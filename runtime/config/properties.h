@@ -16,8 +16,8 @@ struct rt_properties {
 
 void rt_properties_init(struct rt_properties *properties, struct rt_bytes text);
 void rt_properties_fini(struct rt_properties *properties);
-// Reads the next key and value, NUL-terminated. RT_ENOTFOUND: end of the text. RT_EPROTO: `error`
-// says what is wrong with the entry, and the next call continues after it.
+// Reads the next key and value, NUL-terminated. Returns RT_ENOTFOUND at the end of the text. After
+// RT_EPROTO, `error` says what is wrong with the entry, and the next call continues after it.
 rt_err rt_properties_next(struct rt_properties *properties);
 // Appends a value with the escapes of the properties format.
 void rt_properties_escape(struct rt_bytes value, struct rt_buf *out);

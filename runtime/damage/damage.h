@@ -43,7 +43,7 @@ struct rt_damage {
     char topic[RT_DAMAGE_TEXT_SIZE];  // of the ledger; empty until a broker has looked it up
 };
 
-// Zero-initialised is empty. It has about 100 KiB, so it belongs on the heap.
+// A zero-initialised list is empty. It has about 100 KiB, so it belongs on the heap.
 struct rt_damage_list {
     struct rt_damage reports[RT_DAMAGE_REPORTS_MAX];  // oldest first
     unsigned count;
@@ -59,7 +59,7 @@ struct rt_damage_list {
 // Fills a text of a report. Control characters and invalid UTF-8 become "?", and a long text is
 // cut.
 void rt_damage_text_set(char *field, size_t capacity, struct rt_bytes text);
-// Whether two reports say the same, at whichever time.
+// Whether two reports are equal apart from their time.
 bool rt_damage_repeats(const struct rt_damage *a, const struct rt_damage *b);
 
 // A full list omits its oldest report of the mildest kind, which may be the new one.

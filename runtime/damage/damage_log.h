@@ -17,8 +17,8 @@ struct rt_damage_log;
 // without a disk. Both are copied. Blocks to read the file. The log belongs to `loop`.
 struct rt_damage_log *rt_damage_log_open_now(struct rt_machine *machine, struct rt_loop *loop,
                                              const char *server, const char *directory);
-// Called on the log's loop, when no other thread reports any more. Writes the file if it is behind,
-// frees the log, and runs `closed`.
+// Called on the log's loop, when no other thread reports any more. Writes the file if it is out of
+// date, frees the log, and runs `closed`.
 void rt_damage_log_close(struct rt_damage_log *log, struct rt_task *closed);
 
 // REPORTING: from any thread, without blocking. `log` may be NULL, which ignores the report. A

@@ -13,7 +13,8 @@ struct rt_seal {
 
 // Appends the encrypted text, which is as long as `plain` (below 2 GiB), and the tag.
 void rt_seal(const struct rt_seal *seal, struct rt_bytes plain, struct rt_buf *out);
-// Appends the plain text. RT_ECORRUPT: key or nonce are wrong, or the bytes were changed.
+// Appends the plain text. Fails with RT_ECORRUPT if key or nonce are wrong, or the bytes were
+// changed.
 rt_err rt_unseal(const struct rt_seal *seal, struct rt_bytes sealed, struct rt_buf *out);
 
 #endif

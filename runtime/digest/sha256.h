@@ -11,11 +11,12 @@ void rt_sha256_of(struct rt_bytes bytes, uint8_t digest[RT_SHA256_SIZE]);
 // the digest; 0: the algorithm is unknown.
 size_t rt_digest_of(const char *algorithm, struct rt_bytes bytes,
                     uint8_t digest[RT_DIGEST_SIZE_MAX]);
-// The same for HMAC.
+// Like rt_digest_of, for HMAC.
 size_t rt_hmac_of(const char *algorithm, struct rt_bytes key, struct rt_bytes bytes,
                   uint8_t digest[RT_DIGEST_SIZE_MAX]);
 void rt_hmac_sha256_of(struct rt_bytes key, struct rt_bytes bytes, uint8_t digest[RT_SHA256_SIZE]);
-// Appends the signature with a private key in PEM. RT_EINVAL: it is not an RSA key.
+// Appends the signature made with a private key in PEM. Fails with RT_EINVAL if it is not an RSA
+// key.
 rt_err rt_rsa_sha256_sign(struct rt_bytes key, struct rt_bytes bytes, struct rt_buf *out);
 
 #endif

@@ -45,8 +45,9 @@ struct rt_http_proxies {
 
 struct rt_http_options {
     size_t body_size_max;  // [1 MiB]
-    // [1024] then the one that has waited longest for a request is closed; if all are being
-    // answered, the new one is refused. Upgraded connections do not count: their owner limits them.
+    // [1024] At the limit, the connection that has waited longest for a request is closed; if all
+    // are being answered, the new one is refused. Upgraded connections do not count: their owner
+    // limits them.
     unsigned connections_max;
     uint64_t idle_timeout_ms;  // [60000] between requests
     bool spread;               // distribute connections over all loops
@@ -58,8 +59,9 @@ struct rt_http_options {
     // Asked when the head of a request with a body has arrived and has matched a route. True: the
     // handler takes the body in pieces (http_body.h). May be NULL.
     bool (*streams_body)(const struct rt_http_request *request);
-    // Asked once for a large body that has not arrived yet: whether the head has valid credentials,
-    // or needs none. Otherwise the body waits for room among those without a login. May be NULL.
+    // Called once for a large body that has not arrived yet. Returns whether the head has valid
+    // credentials, or needs none. Otherwise the body waits for memory with the others that lack a
+    // login. May be NULL.
     bool (*trusts_head)(struct rt_http_request *request);
 };
 
@@ -112,7 +114,7 @@ const char *rt_http_param(const struct rt_http_request *request, const char *nam
 const char *rt_http_query(const struct rt_http_request *request, const char *name);
 // The whole query, raw; "": none.
 const char *rt_http_query_text(const struct rt_http_request *request);
-// The first of that name.
+// Returns the first header with this name.
 const char *rt_http_header(const struct rt_http_request *request, const char *name);
 struct rt_bytes rt_http_body(const struct rt_http_request *request);
 struct rt_arena *rt_http_arena(struct rt_http_request *request);  // lives as long as the request

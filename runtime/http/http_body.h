@@ -17,8 +17,8 @@ struct rt_http_body_reader {
     // The bytes are valid during the call, until the reply ends. A streamed body has pieces of up
     // to 80 KiB; a body that the server has collected is one piece.
     void (*piece)(struct rt_http_body_reader *reader, struct rt_bytes bytes);
-    // Called once. RT_OK: the body is complete. RT_EPROTO: its chunks are malformed. RT_ETIMEDOUT:
-    // the peer has sent nothing for 30 s. RT_ECLOSED: the peer has disconnected.
+    // Called once: with RT_OK if the body is complete, RT_EPROTO if its chunks are malformed,
+    // RT_ETIMEDOUT if the peer has sent nothing for 30 s, and RT_ECLOSED if it has disconnected.
     void (*ended)(struct rt_http_body_reader *reader, rt_err err);
     // The peer has disconnected. Called after `ended`, but not after an upgrade. May be NULL.
     void (*gone)(struct rt_http_body_reader *reader);

@@ -17,7 +17,8 @@ static const char *text_of(const struct rt_buf *text) {
 
 // REDIRECTS
 
-// Makes the location the request's URL. Returns false if the response is the result.
+// Follows a redirect by making its location the request's URL. Returns false if the response is
+// final.
 static bool redirect_accept(struct rt_http_client *client) {
     if (!client->request.follows_redirects ||
         !rt_http_is_redirect(&client->response, text_of(&client->method)))

@@ -31,8 +31,9 @@ struct rt_http_client_request {
 };
 
 struct rt_http_client {
-    // Any status is a success. RT_EPROTO: the server does not speak HTTP. RT_ECLOSED: the response
-    // is missing or cut short. RT_EADDRESS: the URL is invalid. Other errors are those of streams.
+    // Any status is a success. `err` is RT_EPROTO if the server does not speak HTTP, RT_ECLOSED if
+    // the response is missing or cut short, and RT_EADDRESS if the URL is invalid. Other errors are
+    // those of streams.
     void (*done)(struct rt_http_client *client, rt_err err);
     struct rt_http_response response;    // Complete if `done` gets RT_OK.
     char address[RT_HTTP_ADDRESS_SIZE];  // The server that was asked last: tcp://host:port.

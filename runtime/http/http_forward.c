@@ -36,7 +36,7 @@ static void silence_restart(struct rt_http_forward *forward) {
     rt_timer_after(&forward->silence, forward->options.silence_ms * RT_NS_PER_MS);
 }
 
-// The HTTP server has its own limit for a client that does not read.
+// Does not time out while the client is not reading: the HTTP server has its own limit for that.
 static void on_silence(struct rt_timer *timer) {
     struct rt_http_forward *forward = rt_container_of(timer, struct rt_http_forward, silence);
     if (!forward->is_client_full) fail(forward, RT_ETIMEDOUT, 504, NULL);

@@ -36,9 +36,10 @@ struct rt_http_forward_options {
 
 // Owned by the caller. It may lie in the request's arena.
 struct rt_http_forward {
-    // Called once, in a later turn, just before the reply ends and the request is freed. RT_OK: the
-    // whole response was passed on, with any status. RT_ECANCELED: the client has disconnected, or
-    // the forward was canceled. Other errors are the server's, or those of the client's body.
+    // Called once, in a later turn, just before the reply ends and the request is freed. `err` is
+    // RT_OK if the whole response was passed on, with any status, and RT_ECANCELED if the client
+    // has disconnected or the forward was canceled. Other errors are the server's, or those of the
+    // client's body.
     void (*done)(struct rt_http_forward *forward, rt_err err);
     int status;                          // The status that the client gets.
     char address[RT_HTTP_ADDRESS_SIZE];  // The server that was asked last: tcp://host:port.

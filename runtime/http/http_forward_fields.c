@@ -77,7 +77,7 @@ void http_forward_request_fields(const struct rt_http_request *request,
     if (options->headers) rt_buf_print(out, "%s", options->headers);
 }
 
-// The parser of responses has refused control characters.
+// Control characters need no check here, since the parser of responses has refused them.
 void http_forward_reply_fields(struct rt_http_request *request,
                                const struct rt_http_response *response) {
     struct rt_bytes connection = rt_http_response_field(response, "Connection");

@@ -8,7 +8,8 @@
 // connection or the framing of the body are left out.
 void http_forward_request_fields(const struct rt_http_request *request,
                                  const struct rt_http_forward_options *options, struct rt_buf *out);
-// Adds the fields of the response to the reply, with the same exceptions.
+// Adds the fields of the response to the reply, except those that describe the connection or the
+// framing of the body.
 void http_forward_reply_fields(struct rt_http_request *request,
                                const struct rt_http_response *response);
 

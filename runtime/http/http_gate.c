@@ -2,9 +2,10 @@
 
 #include <string.h>
 
-// Routes trust requests from this computer, also on a port that listens on all addresses. A page
-// whose name resolves to 127.0.0.1 must not get that trust. Proxies beside the server pass on
-// foreign names too, so only browsers are held to the rule for Host there.
+// Whether a browser on this computer sent the request. Routes trust local requests, even on a port
+// that listens on all addresses, and a page whose name resolves to 127.0.0.1 must not get that
+// trust. Local proxies pass on foreign host names too, so on such a port only browsers are held to
+// the rule for Host.
 static bool is_local_browser(const struct rt_http_request *request) {
     static const char browser[] = "Mozilla/";
     const char *agent = rt_http_header(request, "User-Agent");

@@ -3,7 +3,8 @@
 #include "runtime/http/http_conn.h"
 #include "runtime/mem.h"
 
-// The functions of a request reach the server through a connection. This one is never open.
+// A dummy connection that is never open, since the functions of a request reach the server through
+// a connection.
 struct http_inner_conn {
     struct http_conn conn;
     struct http_shard shard;

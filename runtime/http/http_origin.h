@@ -15,7 +15,8 @@ struct rt_http_sites {
     // Exceptions, separated by commas: origins ("https://app.example:8443"), host names, which
     // stand for all their origins, or "*". NULL: none.
     const char *allowed;
-    // The port's own pages come from another port of its host, or from the browser's computer.
+    // The port serves no pages, so its own pages are those from another port of its host, or from
+    // the browser's computer.
     bool serves_no_pages;
 };
 
@@ -27,7 +28,7 @@ struct rt_http_page {
 // Returns the reason for refusing the request with 403, or NULL if it may be served. Pure.
 const char *rt_http_page_refusal(const struct rt_http_page *page,
                                  const struct rt_http_sites *sites);
-// The same for the headers of a request.
+// Like rt_http_page_refusal, with the headers of a request.
 const char *rt_http_site_refusal(const struct rt_http_request *request,
                                  const struct rt_http_sites *sites);
 // Whether a listener's address, such as "tcp://127.0.0.1:8080", is on the loopback interface.

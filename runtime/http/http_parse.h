@@ -16,7 +16,8 @@
 
 enum {
     RT_HTTP_LINE_MAX = 16 << 10,  // the request line; a longer one is answered 414
-    // All field lines together, and again all trailers; answered 431.
+    // The limit for all field lines together, and separately for all trailers. Exceeding it is
+    // answered with 431.
     RT_HTTP_FIELDS_SIZE_MAX = 32 << 10,
     RT_HTTP_FIELDS_MAX = 100,          // 431
     RT_HTTP_CHUNK_LINE_MAX = 1 << 10,  // a chunk's size and extensions

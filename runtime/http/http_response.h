@@ -43,14 +43,14 @@ struct rt_http_response {
     uint64_t body_left;
 };
 
-// RT_EPROTO: the bytes are not HTTP. RT_ETOOBIG: head or body exceeds its limit. The caller feeds
-// no more after an error. Bytes behind a complete response are ignored.
+// Fails with RT_EPROTO if the bytes are not HTTP, and with RT_ETOOBIG if head or body exceeds its
+// limit. The caller feeds no more after an error. Bytes after a complete response are ignored.
 rt_err rt_http_response_feed(struct rt_http_response *response, struct rt_bytes bytes);
-// The same, but leaves the bytes behind a complete response in `bytes`. The caller may empty `body`
-// between two calls.
+// Like rt_http_response_feed, but leaves the bytes after a complete response in `bytes`. The caller
+// may empty `body` between two calls.
 rt_err rt_http_response_consume(struct rt_http_response *response, struct rt_bytes *bytes);
-// Reports that the server has closed the connection in order. RT_ECLOSED: the response is not
-// complete.
+// Reports that the server has closed the connection cleanly. Fails with RT_ECLOSED if the response
+// is not complete.
 rt_err rt_http_response_end(struct rt_http_response *response);
 // Frees the memory. The struct is then ready for another response, with the same settings.
 void rt_http_response_fini(struct rt_http_response *response);

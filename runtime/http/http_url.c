@@ -7,7 +7,7 @@ static bool is_https(const char *url) {
     return strncmp(url, "https://", strlen("https://")) == 0;
 }
 
-// Returns the text behind the scheme, or NULL if the URL is not one of HTTP.
+// Returns the text after the scheme, or NULL if it is not an HTTP URL.
 static const char *url_hosts(const char *url) {
     if (is_https(url)) return url + strlen("https://");
     return strncmp(url, "http://", strlen("http://")) == 0 ? url + strlen("http://") : NULL;

@@ -16,8 +16,9 @@ bool rt_http_url_address(const char *url, uint64_t index, char address[RT_HTTP_A
 
 // Whether the response asks to send the unchanged request to another URL.
 bool rt_http_is_redirect(const struct rt_http_response *response, const char *method);
-// Appends that URL and a NUL. `address` is the server that has answered, and `followed` the number
-// of earlier redirects. Returns NULL, or the reason why the redirect must not be followed.
+// Appends the redirect's URL and a NUL. `address` is the server that has answered, and `followed`
+// the number of earlier redirects. Returns NULL, or the reason why the redirect must not be
+// followed.
 const char *rt_http_redirect_resolve(const struct rt_http_response *response, const char *address,
                                      unsigned followed, struct rt_buf *url);
 

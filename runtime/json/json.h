@@ -7,9 +7,9 @@
 #include "runtime/bytes.h"
 
 // Parses any JSON value, also a bare "text", 5 or true. `value` is NULL if the text is empty or
-// null. RT_EINVAL: `why` has the position of the error.
+// null. Fails with RT_EINVAL, and `why` then has the position of the error.
 rt_err rt_json_parse(struct rt_bytes text, json_t **value, struct rt_why *why);
-// The same for a client's messages, whose strings may contain \u0000.
+// Like rt_json_parse, for a client's messages, whose strings may contain \u0000.
 rt_err rt_json_parse_content(struct rt_bytes text, json_t **value, struct rt_why *why);
 void rt_json_print(const json_t *value, struct rt_buf *out);  // NULL is printed as null
 // Returns a string. Each byte that is not valid UTF-8 becomes U+FFFD.

@@ -93,7 +93,7 @@ static void holder_move(struct holder *self, struct pool *pool, size_t bytes) {
     self->pool = pool;
 }
 
-// The lower connection closes first, so that TLS sends no last words.
+// The underlying connection closes first, so that TLS sends no closing alert.
 static void holder_close(struct holder *self) {
     struct rt_conn *conn = self->conn;
     if (rt_log_allows(&self->all->log_limit, conn->events->name))
@@ -122,7 +122,8 @@ static void holder_count(struct holder *self, struct pool *reserved_in) {
     }
 }
 
-// A peer that keeps the loop busy takes turns with the tenants, together with all its kind.
+// A peer that keeps the loop busy gets the account "login/", so all such peers together take turns
+// with the tenants.
 static void holder_recount(struct rt_conn *conn) {
     struct holder *self = holder_of_conn(conn);
     holder_count(self, self->is_reserved ? self->pool : NULL);

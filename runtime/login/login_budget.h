@@ -29,12 +29,12 @@ static inline bool rt_conn_awaits_login(const struct rt_conn *conn) {
 // other connections.
 void rt_conn_login_charge(struct rt_conn *conn, size_t bytes);
 
-// Reserves room for a message of which the peer has announced the size; the protocol pauses the
+// Reserves memory for a message of which the peer has announced the size; the protocol pauses the
 // stream meanwhile. `granted` is called in a later turn, unless the wait for the login or the
 // reservation has ended. A connection has one reservation at most.
 void rt_conn_login_reserve(struct rt_conn *conn, size_t bytes,
                            void (*granted)(struct rt_conn *conn));
-// The same for the handshake of TLS, which has room of its own.
+// Like rt_conn_login_reserve, for the TLS handshake, which has a memory pool of its own.
 void rt_conn_login_reserve_handshake(struct rt_conn *conn, void (*granted)(struct rt_conn *conn));
 void rt_conn_login_unreserve(struct rt_conn *conn);
 

@@ -131,7 +131,8 @@ static void churn_run(struct rt_task *task) {
     if (!rt_list_is_empty(&poller->put_off)) churn_later(poller);
 }
 
-// `end_ns` is the end of the batch's slice; 0 until its first peer comes or goes.
+// Whether to defer an event of a peer that connects or disconnects. `end_ns` is the end of the
+// batch's time slice for these; 0 until its first such event.
 static bool event_is_put_off(const struct real_poller *poller, const struct real_source *source,
                              uint32_t events, uint64_t *end_ns) {
     if (source->put_off_events) return true;
@@ -221,7 +222,8 @@ void real_poller_wait(struct real_poller *poller, uint64_t until_ns) {
     rt_loop_push(poller->loop, &batch->task);
 }
 
-// The eventfd is never read while the thread waits for events: each write is a change of its own.
+// The eventfd is never read while the thread waits for events: each write triggers an event of its
+// own.
 void real_poller_wake(struct real_poller *poller) {
     uint64_t one = 1;
     ssize_t written = write(poller->wake_fd, &one, sizeof(one));

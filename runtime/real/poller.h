@@ -26,8 +26,8 @@ struct real_source {
 
 // ON THE LOOP
 
-// The events are EPOLLIN, EPOLLOUT and EPOLLRDHUP; EPOLLET is implied. RT_ENOSPACE: the limit of
-// fs.epoll.max_user_watches is reached. A file descriptor that a forgotten source had is taken
+// The events are EPOLLIN, EPOLLOUT and EPOLLRDHUP; EPOLLET is implied. Fails with RT_ENOSPACE at
+// the limit of fs.epoll.max_user_watches. A file descriptor that a forgotten source had is taken
 // over.
 rt_err real_poller_add(struct real_poller *poller, struct real_source *source, int fd,
                        uint32_t events);

@@ -25,7 +25,7 @@ bool real_is_localhost(const char *host);  // or a name below it
 // Finds addresses without a name server: for an IP address, and for localhost and the names below
 // it (RFC 6761, 6.3). Returns false for other names.
 bool real_resolve_at_once(const char *host, uint16_t port, struct real_addresses *addresses);
-// Blocks. RT_ENOTFOUND if the name has no address or no name server answers.
+// Blocks. Fails with RT_ENOTFOUND if the name has no address or no name server answers.
 rt_err real_resolve_now(const char *host, uint16_t port, struct real_addresses *addresses);
 
 // Starts a lookup. `task` runs on `loop` when it has ended, and calls real_lookup_end.

@@ -31,7 +31,8 @@ bool real_splice_is_possible(const struct rt_splice *route, const struct rt_conn
            !rt_budget_is_scarce(from->options.budget) && pipe_open(route->pipe);
 }
 
-// Bytes that stayed in the pipe would reach the next connection that uses it.
+// Moves the rest from the pipe to the destination's queue. Bytes that stayed in the pipe would
+// reach the next connection that uses it.
 static void rest_queue(const struct rt_splice *route, size_t size) {
     struct rt_conn *to = route->to;
     while (size) {
@@ -48,7 +49,7 @@ static void rest_queue(const struct rt_splice *route, size_t size) {
     }
 }
 
-// An error of the second socket is met again when the queued rest is sent.
+// An error of the destination socket is ignored here, since it recurs when the queued rest is sent.
 ssize_t real_splice_move(const struct rt_splice *route, int from_fd, int to_fd, uint64_t *written) {
     const int *fds = route->pipe->fds;
     ssize_t size = splice(from_fd, NULL, fds[1], NULL, MOVE_MAX, SPLICE_F_NONBLOCK);

@@ -24,10 +24,11 @@
 
 // Smaller pieces are cheaper to copy, because a splice needs a third call to find the socket empty.
 enum { SPLICE_MIN = 8 << 10 };
-// A smaller buffer is filled in about the time that a receiver needs to wake up.
+// The smallest buffer that a receiver thread fills. A smaller one is filled in about the time that
+// the thread needs to wake up.
 enum { ASIDE_MIN = 64 << 10 };
-// Larger receives are work of the connection's account, and of this size while it has to take
-// turns.
+// Larger receives count as work of the connection's account, and are cut to this size while it has
+// to take turns.
 enum { TURN_BYTES = 128 << 10 };
 
 // A receive on a receiver thread. The socket stays open and the link stays allocated until it ends.
@@ -72,8 +73,9 @@ rt_err real_tcp_err(int code) {
     return code == EPIPE ? RT_ERESET : rt_err_from_errno(code);
 }
 
-// The kernel would queue up to 4 MiB for a peer that does not read. That counts for the server's
-// control group, and no budget sees it. Bytes in flight are not limited by this.
+// Limits the unsent bytes of a socket, but not those in flight. The kernel would queue up to 4 MiB
+// for a peer that does not read, which counts for the server's control group, and no budget sees
+// it.
 enum { UNSENT_BYTES_MAX = 256 << 10 };
 
 int real_tcp_socket(int family, bool keepalive) {
@@ -165,7 +167,8 @@ static void aside_ran(struct rt_work *work) {
     if (link->closing || (link->memory && !link->aside)) step_later(link);
 }
 
-// Called when a receive has just ended, so a socket that is still readable has a backlog.
+// Whether the next receive goes to a receiver thread. Called when a receive has just ended, so a
+// socket that is still readable has a backlog.
 static bool goes_aside(const struct tcp_link *link) {
     return link->readable && link->capacity >= ASIDE_MIN && !link->splice &&
            rt_loop_machine(link->loop)->loop_count > 1;
@@ -245,7 +248,7 @@ static void link_send(struct rt_conn *conn, const struct rt_slice *pieces, unsig
     struct tcp_link *link = conn->transport_state;
     struct iovec parts[RT_SEND_PIECES_MAX];
     for (unsigned i = 0; i < count; i++) {
-        // The type is the same for both directions; a send only reads.
+        // The cast drops const, since struct iovec serves both directions; a send only reads.
         parts[i] = (struct iovec){(void *)(uintptr_t)pieces[i].data, pieces[i].size};
     }
     const struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
@@ -274,7 +277,8 @@ static uint64_t exchanged_ns(const struct tcp_link *link) {
     return ago_ns < now_ns ? now_ns - ago_ns : 0;
 }
 
-// A socket holds megabytes, and reports room only when a third of them has gone.
+// Returns when the peer last took output. Asks the kernel, since a socket holds megabytes, and
+// becomes writable only when a third of them has gone.
 static uint64_t link_read_ns(struct rt_conn *conn) {
     struct tcp_link *link = conn->transport_state;
     int unacknowledged = 0, unsent = 0;

@@ -11,7 +11,7 @@
 #include "runtime/transport.h"
 
 extern const struct rt_transport real_tcp;
-// The same over Unix sockets, for nng's programs: listens on ipc://PATH, and cannot dial.
+// The same transport over Unix sockets, for nng's programs: listens on ipc://PATH, and cannot dial.
 extern const struct rt_transport real_ipc;
 
 rt_err real_tcp_err(int code);                    // of an errno; a broken pipe is a reset

@@ -102,7 +102,7 @@ static bool text_show(int terminal, const char *text) {
     return is_shown;
 }
 
-// Returns false also if one of the signals is pending. It stays so.
+// Also returns false if one of the signals is pending. The signal stays pending.
 static bool line_await(int terminal, const sigset_t *signals, struct rt_buf *line) {
     struct pollfd events[] = {{.fd = terminal, .events = POLLIN},
                               {.fd = signalfd(-1, signals, SFD_CLOEXEC), .events = POLLIN}};

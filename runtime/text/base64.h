@@ -5,7 +5,7 @@
 #include "runtime/bytes.h"
 
 // Appends the decoded bytes. White space is skipped, padding may be missing, and the alphabet for
-// URLs is accepted, too. RT_EINVAL: invalid text; nothing was appended.
+// URLs is accepted, too. Fails with RT_EINVAL for invalid text, and appends nothing then.
 rt_err rt_base64_decode(struct rt_bytes text, struct rt_buf *out);
 // has_lines: in lines of 64 characters, as in PEM files.
 void rt_base64_encode(struct rt_bytes bytes, bool has_lines, struct rt_buf *out);

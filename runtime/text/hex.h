@@ -14,7 +14,8 @@ static inline int rt_hex_digit(uint8_t c) {
 }
 
 // Reads `count` digits, at most 16, in the name of a file or record. Upper case is refused, so that
-// a number has only one name. Reads nothing behind the first byte that is no digit, such as a NUL.
+// a number has only one name. Reads nothing after the first byte that is not a digit, such as a
+// NUL.
 static inline bool rt_hex_read_lower(const char *text, unsigned count, uint64_t *value) {
     *value = 0;
     for (unsigned i = 0; i < count; i++) {

@@ -90,7 +90,7 @@ static void matching_begin(struct matching *m, struct rt_bytes name) {
     place_add(m, &m->places[m->now], 0);
 }
 
-// `facts` are those of the position behind the character.
+// `facts` are those of the position after the character.
 static void character_match(const struct rt_pattern *pattern, struct matching *m,
                             uint32_t character, uint32_t facts) {
     const struct places *now = &m->places[m->now];
@@ -140,7 +140,8 @@ static bool whole_matches(const struct rt_pattern *pattern, struct rt_bytes name
 // SEARCHING. A match may begin at each position. So one pass finds all positions at which a
 // lookbehind holds, and one pass from the end does the same for a lookahead.
 
-// Returns the character behind `*at`, or for a backward program that before it, and passes it.
+// Returns the character after `*at`, or for a backward program the one before it, and moves past
+// it.
 static uint32_t char_pass(const struct rt_pattern *pattern, struct rt_bytes name, size_t *at) {
     if (!pattern->is_backward) {
         struct rt_bytes rest = rt_bytes_skip(name, *at);
@@ -169,7 +170,8 @@ static uint32_t facts_at(const struct rt_pattern *pattern, struct rt_bytes name,
     return facts;
 }
 
-// Sets `bit` in the facts of each position where a match ends. With 0 it returns true at the first.
+// Sets `bit` in the facts of each position where a match ends. If `bit` is 0, returns true at the
+// first match.
 static bool program_scan(const struct rt_pattern *pattern, struct rt_bytes name, uint32_t *facts,
                          uint32_t bit) {
     uint64_t seen[STEPS_MAX + 1];

@@ -16,19 +16,21 @@
 
 struct rt_pattern;
 
-// RT_EINVAL: `why` says what is wrong with the pattern.
+// Compiles a pattern. Fails with RT_EINVAL, and `why` then says what is wrong with it.
 rt_err rt_pattern_open(const char *text, struct rt_pattern **pattern, struct rt_why *why);
 // Opens a search. Returns NULL if the text is invalid or not supported.
 enum { RT_SEARCH_SIZE_MAX = 1024 };
 struct rt_pattern *rt_search_new(struct rt_bytes text, struct rt_why *why);
-// The same with the meaning that PCRE gives the text outside of its UTF mode: a character is a
-// byte, and $ also matches before a final LF. Refuses \Q, possessive and repeated quantifiers.
+// Like rt_search_new, with the meaning that PCRE gives the text outside of its UTF mode: a
+// character is a byte, and $ also matches before a final LF. Refuses \Q, possessive and repeated
+// quantifiers.
 struct rt_pattern *rt_search_new_pcre(struct rt_bytes text, struct rt_why *why);
 // Any number of threads may use a pattern for this.
 bool rt_pattern_matches(const struct rt_pattern *pattern, struct rt_bytes name);
-// The same in parts, for patterns of clients: one name may take millions of steps. The name is
-// borrowed until the result is known. Each call takes about `*work` steps, and subtracts them.
-// These two use memory inside the pattern, which then belongs to one loop. They take no search.
+// Like rt_pattern_matches, but incremental, for patterns of clients: one name may take millions of
+// steps. The name is borrowed until the result is known. Each call takes about `*work` steps, and
+// subtracts them. These two use memory inside the pattern, which then belongs to one loop. They do
+// not accept a search.
 enum rt_pattern_result { RT_PATTERN_UNDECIDED, RT_PATTERN_MATCHES, RT_PATTERN_DIFFERS };
 void rt_pattern_begin(const struct rt_pattern *pattern, struct rt_bytes name);
 enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int64_t *work);

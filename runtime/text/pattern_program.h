@@ -37,12 +37,12 @@ struct rt_pattern {
     struct matching *matching;
     bool is_search, is_pcre;
     bool is_backward;  // a lookahead: its program reads the name from the end
-    // Those within lookarounds are here too, each before the one that contains it.
+    // Includes nested lookarounds, each before the one that contains it.
     struct rt_pattern **lookarounds;
     size_t lookaround_count;
 };
 
-// Returns NULL, and in `fault` what is wrong with the text.
+// Compiles a pattern. On an error returns NULL, and sets `fault` to what is wrong with the text.
 struct rt_pattern *rt_pattern_compile(struct rt_bytes text, bool is_search, bool is_pcre,
                                       const char **fault);
 

@@ -1,5 +1,5 @@
-// Tells when the certificates that a server uses end: in its metrics, in its log, and for `geminga
-// status`. There is one list for the process; real machine only.
+// Reports when the certificates that a server uses expire: in its metrics, in its log, and for
+// `geminga status`. There is one list for the process; real machine only.
 #ifndef GEMINGA_RUNTIME_TLS_TLS_EXPIRY_H
 #define GEMINGA_RUNTIME_TLS_TLS_EXPIRY_H
 
@@ -15,7 +15,7 @@ void rt_tls_expiry_watch(struct rt_loop *loop);
 // Called on the same loop. It also ends the collection and empties the list.
 void rt_tls_expiry_unwatch(void);
 
-// Appends the earliest end as "2027-01-08T15:00:00.000Z FILE", or nothing if no file is listed.
+// Appends the earliest expiry as "2027-01-08T15:00:00.000Z FILE", or nothing if no file is listed.
 // Callable from any thread.
 void rt_tls_first_end_print(struct rt_buf *out);
 

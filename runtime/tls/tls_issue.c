@@ -121,7 +121,7 @@ static bool leaf_complete(const struct parts *parts, const struct rt_certificate
            X509_sign(made, parts->issuer_key, EVP_sha256());
 }
 
-// Returns NULL if the certificate can be made.
+// Returns why the certificate cannot be made, or NULL if it can.
 static const char *fault_of(const struct parts *parts, const struct rt_certificate_order *order) {
     if (!parts->key) return "its key is not PEM without a password";
     if (!order->issuer.size) return NULL;

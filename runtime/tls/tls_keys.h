@@ -10,7 +10,7 @@ rt_err rt_key_random(size_t size, struct rt_buf *out);
 // SubjectPublicKeyInfo, both DER.
 rt_err rt_key_pair_make(struct rt_buf *private_key, struct rt_buf *public_key);
 // Appends the HMAC of the message (is_secret), or its RSA signature with a private key as above.
-// `hash_bits` is 256, 384 or 512. RT_EINVAL: the key is not valid.
+// `hash_bits` is 256, 384 or 512. Fails with RT_EINVAL if the key is not valid.
 rt_err rt_key_sign(struct rt_bytes key, bool is_secret, unsigned hash_bits, struct rt_bytes message,
                    struct rt_buf *signature);
 

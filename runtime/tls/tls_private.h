@@ -15,8 +15,8 @@
 // The OpenSSL context created from one version of the files.
 struct rt_tls_made {
     SSL_CTX *ssl;
-    // In seconds since 1970: the first end in the own chain, and the last one of a trusted
-    // certificate, since a file often keeps an old authority beside the new one.
+    // In seconds since 1970: the earliest expiry in the own chain, and the latest expiry of a
+    // trusted certificate, since a file often keeps an old authority beside the new one.
     int64_t own_end_s, trust_end_s;
     struct rt_tls_made *older;
 };
@@ -66,7 +66,8 @@ struct rt_tls_store {
     EVP_PKEY *key;
     X509 *cert;              // the certificate of the key, or the first one
     STACK_OF(X509) * chain;  // all others
-    // Of a key in a JKS file: sent with its certificate instead of the others, and not trusted.
+    // The issuers of a key in a JKS file: sent with its certificate instead of the others, and not
+    // trusted.
     STACK_OF(X509) * issuers;
 };
 rt_err rt_tls_store_read(const char *path, const char *password, struct rt_tls_store *store,

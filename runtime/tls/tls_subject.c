@@ -113,7 +113,8 @@ void rt_tls_name_print(const X509_NAME *name, struct rt_buf *out) {
 
 // A CERTIFICATE FOR OTHER HOSTS
 
-// The peer has chosen the name, and it may reach a terminal.
+// Appends a host name with unsafe bytes replaced, since the peer has chosen it, and it may reach a
+// terminal.
 static void host_append(struct rt_bytes host, struct rt_buf *out) {
     if (out->size) rt_buf_print(out, ", ");
     for (size_t i = 0; i < host.size; i++) {

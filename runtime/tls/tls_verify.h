@@ -6,7 +6,7 @@
 
 struct rt_public_key;
 
-// NULL: the text has no public key of RSA or of an elliptic curve in PEM.
+// Returns NULL if the text has no public key of RSA or of an elliptic curve in PEM.
 struct rt_public_key *rt_public_key_parse(struct rt_bytes pem);
 void rt_public_key_free(struct rt_public_key *key);  // NULL is allowed
 

@@ -27,7 +27,7 @@ static void refuse(struct drain *drain) {
     drain_end(drain, RT_OK);
 }
 
-// The bookies that stay, and with `is_here` also the one to be drained.
+// Fills `candidates` with the bookies that stay and, if `is_here`, also the one to be drained.
 static size_t candidates_fill(const struct drain *drain, bool is_here,
                               struct placement_bookie *candidates) {
     const struct bookie_registry *registry = drain->access->registry;
@@ -58,7 +58,8 @@ static bool can_place(const struct drain *drain, const struct ledger_shape *shap
     return !placement_choose(&placement, rt_loop_random(drain->access->loop), chosen, &why);
 }
 
-// A rule about racks that is not met today does not keep a bookie from leaving.
+// Returns whether the remaining bookies suffice for `shape`. A rack rule that is already violated
+// does not keep a bookie from leaving.
 static bool shape_fits(struct drain *drain, const struct ledger_shape *shape,
                        const struct placement_bookie *with, size_t with_count,
                        const struct placement_bookie *without, size_t count) {
@@ -100,14 +101,15 @@ static void isolation_note(struct drain *drain, const struct proto_ledger_metada
         *known = (struct drain_isolation){.next = drain->isolations,
                                           .ensemble_size = metadata->ensemble_size,
                                           .text = rt_arena_copy(&drain->arena, custom->value)};
-        // Without valid groups the ledgers may be on any bookie.
+        // A decoding error is ignored: without valid groups the ledgers may be on any bookie.
         RT_IGNORE(
             bookie_isolation_decode(known->text, &drain->arena, &known->groups, &known->secondary));
         drain->isolations = known;
     }
 }
 
-// The rule by which ledger_place.c excludes bookies.
+// Returns whether the isolation groups leave enough of `bookies` usable, by the rule with which
+// ledger_place.c excludes bookies.
 static bool isolation_has_room(const struct drain *drain, const struct drain_isolation *isolation,
                                const struct placement_bookie *bookies, size_t count) {
     struct ledger_topology *topology = &drain->access->racks.topology;
@@ -186,7 +188,7 @@ static void record_write(struct drain *drain, bool is_drained) {
 
 // COUNTING THE LEDGERS on the bookie
 
-// The bytes of one bookie in a segment, if all entries have about the same size.
+// Estimates the bytes that one bookie stores of a segment, assuming entries of equal size.
 static uint64_t segment_bytes(const struct proto_ledger_metadata *metadata, size_t segment) {
     int64_t entries = segment_last(metadata, segment) + 1 - metadata->segments[segment].first_entry;
     if (metadata->state != PROTO_LEDGER_CLOSED || metadata->last_entry < 0 || entries <= 0)
@@ -223,7 +225,8 @@ static bool is_read_only(const struct drain *drain) {
     return !found || found->read_only;
 }
 
-// Only a bookie that was read-only before the count cannot have got a ledger that was not counted.
+// Derives the drain's state from the count. The bookie counts as drained only if it was read-only
+// before the count began; otherwise it may have received a ledger that was not counted.
 static void status_end(struct drain *drain) {
     drain->is_read_only = drain->was_read_only && is_read_only(drain);
     drain->state = !drain->is_drained                       ? DRAIN_NONE

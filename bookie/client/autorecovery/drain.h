@@ -30,7 +30,7 @@ struct drain {
     bool waits;                             // DRAIN_START: until no ledger names the bookie
     unsigned racks_min;                     // minNumRacksPerWriteQuorum; 1: racks do not matter
     void (*progress)(struct drain *drain);  // while it waits, after each count; may be NULL
-    // An error: `why` has the reason.
+    // Called at the end. On an error, `why` has the reason.
     void (*done)(struct drain *drain, rt_err err);
 
     // The result, and the progress.
@@ -49,7 +49,8 @@ struct drain {
     struct ledger_scan scan;
     uint64_t since_ns;
     struct rt_timer again;
-    // Ensemble sizes with write quorums of ledgers that are open or that name the bookie.
+    // The pairs of ensemble size and write quorum used by ledgers that are open or that name the
+    // bookie.
     bool is_used[LEDGER_ENSEMBLE_MAX + 1][LEDGER_ENSEMBLE_MAX + 1];
     struct drain_isolation *isolations;  // of these ledgers, in the arena
 };

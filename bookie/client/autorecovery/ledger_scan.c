@@ -17,7 +17,7 @@ static void read_next(struct ledger_scan *scan, struct ledger_scan_read *read) {
     ledger_store_read(scan->store, &read->op, read->ledger, &read->arena, NULL, was_read);
 }
 
-// The next page is listed when all reads of this one have ended.
+// Lists the next page, or ends the scan, once all reads of the current page have ended.
 static void page_continue(struct ledger_scan *scan) {
     if (scan->busy) return;
     if (scan->count < LEDGER_SCAN_PAGE || scan->is_stopped) return scan_end(scan, RT_OK);

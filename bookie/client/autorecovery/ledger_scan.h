@@ -12,7 +12,8 @@ struct ledger_scan {
     // Called for each ledger, in no order. The metadata are valid until it returns.
     void (*found)(struct ledger_scan *scan, int64_t ledger,
                   const struct proto_ledger_metadata *metadata);
-    // RT_ECANCELED: stopped. Any other error: the ledgers cannot be listed, so some were not found.
+    // Called with RT_ECANCELED if the scan was stopped. Any other error means that listing the
+    // ledgers failed, so some were not found.
     void (*done)(struct ledger_scan *scan, rt_err err);
     uint64_t ledgers;  // found so far
     uint64_t unread;   // ledgers whose metadata could not be read

@@ -37,7 +37,7 @@ static void check_ended(struct mark_pool *pool) {
     uint64_t pause_ms = check->pause_ms;
     check->is_checking = false;
     if (check->closed) return maybe_closed(check);
-    // A long pause is cut into pieces, so that a new auditor soon reads when the last check was.
+    // Caps the pause, so that a new auditor soon reads the time of the last check.
     if (pause_ms > TIME_MAX_MS) pause_ms = TIME_MAX_MS;
     rt_timer_after(&check->due, pause_ms * RT_NS_PER_MS);
 }
@@ -90,7 +90,8 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
     const struct proto_ledger_metadata *metadata = op->metadata;
     bool is_spread = true, can_move = false;
     if (!may_continue(check)) return check_end(check, NOT_READY_MS);
-    // The store itself retries after a lost connection, so an error may last. The auditor logs it.
+    // Skips the ledger on an error too: the store already retries after a lost connection, so the
+    // error may be permanent. The auditor logs it.
     if (err || metadata->state != PROTO_LEDGER_CLOSED || ledger_is_archived(metadata) ||
         metadata->ensemble_size > LEDGER_ENSEMBLE_MAX)
         return ledger_next(check);
@@ -139,7 +140,7 @@ static void time_read(struct meta_record_op *op, rt_err err) {
     if ((err && err != RT_ENOTFOUND) || !may_continue(check)) return check_end(check, NOT_READY_MS);
     int64_t time_ms = err ? 0 : proto_rack_check_decode(op->data).time_ms;
     uint64_t now_ms = wall_ms(check), due_ms = (uint64_t)time_ms + check->options.interval_ms;
-    // A time in the future was written by a machine with a wrong clock.
+    // Ignores a time in the future, which a machine with a wrong clock has written.
     bool is_past = time_ms > 0 && (uint64_t)time_ms <= now_ms;
     if (is_past && due_ms > now_ms) return check_end(check, due_ms - now_ms);
     check->ledgers = check->marked = check->marks.failures = 0;

@@ -37,7 +37,7 @@ static void skipped_add(struct ledger_repair *repair, int64_t first, int64_t las
     rt_buf_append(&repair->skipped, RT_BYTES(&skipped, sizeof(skipped)));
 }
 
-// Returns those of `slots` that were not given up in the segment.
+// Returns those of `slots` that have not been skipped in the segment.
 static uint64_t slots_unskipped(const struct ledger_repair *repair, size_t segment,
                                 uint64_t slots) {
     const struct skipped *all = (const void *)repair->skipped.data;
@@ -53,12 +53,14 @@ static void recovered(struct ledger_open *open, rt_err err) {
     struct ledger_repair *repair = rt_container_of(open, struct ledger_repair, open);
     if (err) return repair_fail(repair, err, open->why.text);
     ledger_free(open->ledger);
-    // It ended at the ack quorum: a bookie that stopped at that moment lacks the last entries.
+    // The recovery ended at the ack quorum, so check the entries: a bookie that stopped at that
+    // moment lacks the last ones.
     repair->checks = true;
     metadata_read(repair);
 }
 
-// The writer of a copy (ledger_copy.h) gets unlimited time to replace the bookie.
+// Returns whether the repair may recover the ledger. It never recovers a copy (ledger_copy.h),
+// whose writer gets unlimited time to replace the bookie.
 static bool may_recover(const struct ledger_repair *repair) {
     return repair->recovers && !ledger_copy_token(repair->metadata);
 }
@@ -102,8 +104,9 @@ static void copy_log(const struct ledger_repair *repair) {
                 (const char *)from.data, (int)copy->target.size, (const char *)copy->target.data);
 }
 
-// Names the target for the copied segment, except in its gaps. These get their own segments even if
-// the target is the old bookie, so that later attempts leave the other entries alone.
+// Writes metadata that name the target bookie for the copied segment, except in its gaps. Each gap
+// gets its own segment even if the target is the old bookie, so that later attempts leave the other
+// entries alone.
 static void metadata_write(struct ledger_repair *repair) {
     const struct segment_copy *copy = &repair->copy;
     const struct proto_ledger_metadata *old = repair->metadata;
@@ -138,7 +141,8 @@ static void segment_skip(struct ledger_repair *repair) {
     metadata_read(repair);
 }
 
-// An entry is lost only if the bookie that is being replaced was asked, too.
+// Reports the gaps as damage. An entry counts as lost only if the bookie that is being replaced was
+// asked for it, too.
 static void gaps_report(const struct ledger_repair *repair) {
     const struct copy_gaps *gaps = &repair->gaps;
     for (const struct copy_gap *gap = gaps->items; gap < gaps->items + gaps->count; gap++) {
@@ -154,7 +158,8 @@ static void gaps_report(const struct ledger_repair *repair) {
     }
 }
 
-// Bookies also deny the entries of a ledger that has been deleted or moved meanwhile.
+// Accepts the gaps only if the metadata are unchanged, because bookies also answer "no such entry"
+// for a ledger that has been deleted or moved meanwhile.
 static void gaps_confirmed(struct ledger_store_op *op, rt_err err) {
     struct ledger_repair *repair = rt_container_of(op, struct ledger_repair, store);
     const struct segment_copy *copy = &repair->copy;
@@ -212,9 +217,9 @@ static bool has_room_for_gaps(const struct proto_ledger_metadata *metadata,
            METADATA_BYTES_MAX;
 }
 
-// Copies the entries of `slot` to another bookie. `lacking`: slots whose bookies lack entries. They
-// are the last ones to be read from, because they may have others. That holds for the bookie in
-// `slot`, too: two replicas may each lack entries that the other has.
+// Copies the entries of `slot` to another bookie. `lacking` has the slots whose bookies lack
+// entries. These bookies, including the one in `slot`, are still read from, but last: two replicas
+// may each lack entries that the other has.
 static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned slot,
                        struct rt_bytes target, uint64_t lacking) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
@@ -222,7 +227,8 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
     if (repair->copies++ > 2 * metadata->segment_count * metadata->ensemble_size)
         return repair_fail(repair, RT_EFAILED,
                            "entries that were copied to bookies are missing again");
-    // Otherwise each attempt would copy the entries behind a gap in vain.
+    // Copies past gaps only if the metadata can hold their segments. Otherwise each attempt would
+    // copy the entries after a gap in vain.
     bool may_divide = has_room_for_gaps(metadata, target);
     repair->segment = segment;
     *copy =
@@ -244,8 +250,8 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
     segment_copy_start(copy, repair->access->loop);
 }
 
-// Chooses new bookies for these slots. 0: for those that are in too few racks. Returns the slots
-// that have new bookies.
+// Chooses new bookies for `slots` or, if that is 0, for the slots that are in too few racks.
+// Returns the slots that have new bookies.
 static uint64_t successors_choose(struct ledger_repair *repair, size_t segment, uint64_t slots,
                                   struct rt_bytes *chosen, struct rt_why *why) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
@@ -310,8 +316,9 @@ static void replica_drain(struct ledger_repair *repair, size_t segment, unsigned
     copy_begin(repair, segment, slot, rt_arena_copy(&repair->arena, chosen[slot]), 0);
 }
 
-// The last segment of an open ledger comes last: its writer replaces a read-only bookie with its
-// next entry. If the writer is idle or gone, the ledger is recovered after the grace period.
+// Moves replicas off drained bookies. The last segment of an open ledger comes last: its writer
+// replaces a read-only bookie with its next entry. If the writer is idle or gone, the ledger is
+// recovered after the grace period.
 static void replicas_drain(struct ledger_repair *repair) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
     for (size_t i = 0; i < metadata->segment_count; i++) {

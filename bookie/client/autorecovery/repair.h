@@ -61,7 +61,8 @@ struct ledger_repair {
 };
 
 void ledger_repair_start(struct ledger_repair *repair);  // `done` is called in a later turn
-// `done` is called after the current step. The metadata are not changed any more.
+// Stops the repair: `done` is called after the current step, and the metadata are not changed any
+// more.
 void ledger_repair_stop(struct ledger_repair *repair);
 
 #endif

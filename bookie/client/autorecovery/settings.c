@@ -39,7 +39,7 @@ static void delay_stored(struct meta_record_op *op, rt_err err) {
     round_end(rt_container_of(op, struct recovery_settings, op));
 }
 
-// `exists`: the record has its first version.
+// Stores the delay. `exists` means that the record exists and is still at its first version.
 static void delay_store(struct recovery_settings *settings, uint64_t delay_ms, bool exists) {
     struct meta_records *records = settings->access->records;
     struct rt_buf path = {0}, text = {0};
@@ -74,7 +74,8 @@ static void delay_read(struct meta_record_op *op, rt_err err) {
     if (was_known)
         settings->delay_written(settings, settings->lost_delay_ms == 0 ||
                                               settings->lost_delay_ms == before_ms);
-    // A bookie stores the default before a separate process with another value has started.
+    // Replaces a stored default with the configured delay: a bookie may have stored the default
+    // before a separate process with another value started.
     if (op->version == 0 && settings->lost_delay_ms == RECOVERY_DELAY_DEFAULT_MS &&
         settings->configured_delay_ms != RECOVERY_DELAY_DEFAULT_MS)
         return delay_store(settings, settings->configured_delay_ms, true);
@@ -104,7 +105,7 @@ static void disable_read(struct meta_record_op *op, rt_err err) {
 static void round_begin(struct rt_timer *timer) {
     struct recovery_settings *settings = rt_container_of(timer, struct recovery_settings, timer);
     struct rt_buf path = {0};
-    // Without a cluster nothing may be created below its root.
+    // Waits until the cluster exists, because nothing may be created below its root before that.
     if (!settings->is_allowed || !bookie_registry_is_ready(settings->access->registry))
         return round_end(settings);
     settings->is_busy = true;

@@ -1,5 +1,5 @@
-// What all kinds of requests use: the packet of a call that waits, the answer, and work that runs
-// in a later turn.
+// Shared by all kinds of requests: the packet that a waiting call holds, the response, and work
+// that runs in a later turn.
 #include <assert.h>
 
 #include "bookie/server/core/core_internal.h"
@@ -102,8 +102,9 @@ void bookie_core_run_later(struct bookie_core *core) {
     rt_defer(core->loop, &core->task);
 }
 
-// A read-only bookie ignores calls that wait for a journal, or a journal on a full disk would block
-// reads too. Adds are refused in that state, so few calls wait.
+// Updates whether the bookie is congested. A read-only bookie does not count calls that wait for a
+// journal, or a journal on a full disk would block reads too. Adds are refused in that state, so
+// few calls wait.
 void bookie_core_see_congestion(struct bookie_core *core) {
     bool is_congested = !rt_list_is_empty(&core->parked);
     for (unsigned i = 0; i < core->options.journal_count && !core->read_only; i++)

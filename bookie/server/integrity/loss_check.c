@@ -62,7 +62,7 @@ static void maybe_ended(struct bookie_loss_check *loss_check) {
         rt_log_info("bookie",
                     "loss check ended ledgers_of_this_bookie=%" PRIu64 " in_limbo=%" PRIu64,
                     loss_check->ledgers, loss_check->doubted);
-    // Damage can look like padding (store/rebuild.h).
+    // The loss cannot be ruled out, because damage can look like padding (store/rebuild.h).
     if (!err && loss_check->logged_ends)
         rt_damage_report(loss_check->options.damage, RT_DAMAGE_FOUND,
                          "the index of shard %u was rebuilt or salvaged, so a loss of the latest "
@@ -119,7 +119,8 @@ static void reported(struct bookie_loss_report *report, rt_err err) {
     item_end(item);
 }
 
-// One at a time, because the list of a ledger's entries may be large.
+// Queues the ledger's loss report. Reports run one at a time, because the list of a ledger's
+// entries may be large.
 static void report_queue(struct loss_check_item *item, struct bookie_ledger *ledger) {
     struct bookie_loss_check *loss_check = item->loss_check;
     bool is_first = rt_list_is_empty(&loss_check->reports);

@@ -36,10 +36,11 @@
 struct bookie_loss_check;
 
 struct bookie_loss_check_events {
-    // Called once. The check has been freed then.
+    // Called once, after the check has been freed.
     void (*done)(struct bookie_loss_check_events *events, rt_err err, const char *why);
     void (*lost)(struct bookie_loss_check_events *events, const char *what);  // as in node/node.h
-    // Result: how many name this bookie. The mild check counts only ledgers with other replicas.
+    // Result: the number of ledgers that name this bookie. The mild check counts only ledgers with
+    // other replicas.
     uint64_t ledgers;
 };
 

@@ -38,7 +38,7 @@ void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
     struct rt_buf text = {0};
     rt_buf_print(&text, "ledger=%" PRId64 " first=%" PRId64, ledger->id, ledger->last_entry + 1);
     text_end(metadata, &text);
-    // Not a warning: the log holds back most of many similar ones.
+    // Logged as info, because the log suppresses most of a series of similar warnings.
     rt_log_info("bookie", "this bookie lacks the later entries, if there were any %s",
                 (const char *)text.data);
     rt_buf_fini(&text);
@@ -80,15 +80,16 @@ static bool is_written_here(const struct bookie_loss_report *report) {
     return false;
 }
 
-// Reports this bookie's entries among `first` to `last`, none of which it has.
+// Reports as lost the entries from `first` to `last` that this bookie should store. It has none of
+// them.
 static void gap_report(const struct bookie_loss_report *report, int64_t first, int64_t last) {
     while (first <= last && !is_own(report, first)) first++;
     while (first <= last && !is_own(report, last)) last--;
     if (first <= last) range_report(report, first, last);
 }
 
-// A recovery ends an open ledger at the first missing entry above `lac`, so the entries behind that
-// are lost too.
+// Reports the gaps in the ledger's entries. A recovery ends an open ledger at the first missing
+// entry above `lac`, so the entries after that one are lost too.
 static void gaps_report(struct bookie_loss_report *report, int64_t lac) {
     const struct proto_ledger_metadata *metadata = report->metadata;
     struct bookie_store *store = report->options->store;
@@ -124,7 +125,8 @@ static void finish(struct bookie_loss_report *report, rt_err err, int64_t lac) {
     report->done(report, err);
 }
 
-// A last entry that cannot be read is found and reported by the upkeep.
+// Takes the LAC from the last entry. A read error is ignored here, because the upkeep finds and
+// reports it.
 static void last_read(struct bookie_read_op *op, rt_err err) {
     struct proto_entry_ids ids;
     bool has_lac = !err && !proto_entry_ids_read(rt_slice_bytes(op->body), &ids);

@@ -12,7 +12,7 @@
 #include "bookie/server/integrity/loss_check.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 
-// Owned by the caller. What it points to is borrowed until `done`, which is called later.
+// Owned by the caller. What its members point to is borrowed until `done`, which is called later.
 struct bookie_loss_report {
     struct rt_list link;  // for the caller
     const struct bookie_loss_check_options *options;
@@ -26,7 +26,7 @@ struct bookie_loss_report {
 };
 
 void bookie_loss_report_start(struct bookie_loss_report *report);
-// Logs where an open ledger ends. That is no report of a loss.
+// Logs where an open ledger ends. This does not report a loss.
 void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
                                  const struct proto_ledger_metadata *metadata);
 

@@ -243,7 +243,8 @@ static rt_err slot_write_now(struct bookie_watermark_writer *writer, unsigned sl
     return err ? err : rt_file_sync_now(writer->file);
 }
 
-// A killed process may not have synced the newest slot, so that is written again before the other.
+// Prepares the file's slots for writing. Rewrites the newest slot before the other one, because a
+// killed process may not have synced it.
 static rt_err slots_prepare_now(struct bookie_watermark_writer *writer, const char *directory) {
     struct slots slots = {0};
     slots_read_now(writer->file, &slots);

@@ -23,7 +23,8 @@
 
 #include "bookie/server/store/store.h"
 
-// What an earlier run has left. The directories are those of the shard, here and below.
+// The watermarks that an earlier run has left. Here and below, the directories are those of the
+// shard.
 struct bookie_watermarks {
     struct bookie_mark journals[BOOKIE_JOURNALS_MAX];
     struct bookie_store_watermark store;
@@ -34,11 +35,12 @@ struct bookie_watermarks {
 
 void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_dir,
                                 const char *journal_dir, struct bookie_watermarks *watermarks);
-// For an index that was rebuilt, and counts its commits anew.
+// Removes the store's watermark. Used after the index was rebuilt, because it then counts its
+// commits anew.
 rt_err bookie_watermark_remove_store_now(struct rt_machine *machine, const char *journal_dir,
                                          struct rt_why *why);
 
-// Writes one of the two files. After an error it logs a warning and does nothing any more.
+// Writes one of the two watermark files. After an error it logs a warning and stops writing.
 struct bookie_watermark_writer;
 
 struct bookie_watermark_writer *bookie_watermark_open_journals_now(struct rt_loop *loop,

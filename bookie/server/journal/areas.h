@@ -26,13 +26,14 @@ struct journal_place {
     size_t room;
 };
 
-// `bytes_max` is exceeded by two areas, which are partly filled. 0: there are no areas.
+// The areas may exceed `bytes_max` by two areas, which are partly filled. With 0 there are no
+// areas.
 void bookie_journal_areas_init(struct journal_areas *areas, struct rt_loop *loop, size_t area_bytes,
                                size_t bytes_max);
 void bookie_journal_areas_fini(struct journal_areas *areas);
 // Returns a place with room for `size` bytes, or none if all areas are in use.
 struct journal_place bookie_journal_areas_place(struct journal_areas *areas, size_t size);
-// The place that was returned last now has `size` bytes.
+// Records that `size` bytes were written to the place that was returned last.
 void bookie_journal_areas_fill(struct journal_areas *areas, const struct journal_place *place,
                                size_t size);
 

@@ -3,10 +3,10 @@
 enum {
     ENOUGH_RECORDS = 8,
     ENOUGH_BYTES = 16 << 10,
-    // Producers that were answered together send again within this part of the interval.
+    // Producers that were answered together send again within 1/ECHO_SHARE of the interval.
     ECHO_SHARE = 4,
-    // A batch is written up to these parts of the interval early or late, so that the arrival of a
-    // record starts the write and no timer has to wake the loop.
+    // A batch is written up to 1/EARLY_SHARE of the interval early or 1/LATE_SHARE late, so that
+    // the arrival of a record starts the write and no timer has to wake the loop.
     EARLY_SHARE = 16,
     LATE_SHARE = 4,
     MISSES_MAX = 8,
@@ -25,7 +25,8 @@ uint64_t bookie_group_wait_until(struct bookie_group_wait *wait, uint64_t now_ns
     return latest_ns < longest_ns ? latest_ns : longest_ns;
 }
 
-// A short wait tells nothing about the producers.
+// Suspends waiting after MISSES_MAX useless waits in a row. A short wait does not count: it tells
+// nothing about the producers.
 static void wait_judge(struct bookie_group_wait *wait, uint64_t now_ns) {
     uint64_t echo_ns = wait->held_ns + wait->interval_ns / ECHO_SHARE;
     if (wait->arrived_ns >= echo_ns) {

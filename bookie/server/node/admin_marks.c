@@ -11,7 +11,7 @@
 
 #define MARKS_PATH "/underreplication/ledgers"
 
-// In the arena of the request, like the nodes that are still to be read.
+// Allocated in the request's arena, like the nodes that are still to be read.
 struct marks {
     struct rt_http_request *request;
     struct meta_client_op op;
@@ -62,7 +62,8 @@ static void mark_print(struct marks *marks, int64_t ledger,
     rt_buf_print(out, " ]");
 }
 
-// Lists a ledger with a damaged mark in any case, because it may lack copies on any bookie.
+// Lists the ledger if its mark passes the filters. A ledger with a damaged mark is always listed,
+// because it may lack copies on any bookie.
 static void mark_take(struct marks *marks, int64_t ledger, struct rt_bytes data) {
     struct proto_underreplicated mark = {0};
     struct rt_arena arena = {0};

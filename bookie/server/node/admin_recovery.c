@@ -104,7 +104,7 @@ static void enabled(struct meta_client_op *op, rt_err err, const struct proto_zk
     if (!bookie_admin_is_refused(call->request, op, err)) status_reply(call, true);
 }
 
-// BookKeeper takes ?enabled=true|false, in any case. Its documentation also shows a JSON body.
+// BookKeeper takes ?enabled=true|false, case-insensitive. Its documentation also shows a JSON body.
 void bookie_admin_recovery_enable(struct rt_http_request *request) {
     struct bookie_json_flag wanted = {.name = "enabled"};
     const char *text = rt_http_query(request, "enabled");

@@ -23,7 +23,8 @@ void bookie_shard_client_close(struct bookie_shard *shard) {
     meta_client_close(client, &shard->client_closed);
 }
 
-// To the upkeep a closed session is like an expired one: it ends the current collection.
+// Closes the shard's session if it is idle. The upkeep treats a closed session like an expired one,
+// and would end its current garbage collection.
 static void idle_check(struct rt_timer *timer) {
     struct bookie_shard *shard = rt_container_of(timer, struct bookie_shard, client_idle);
     if (!shard->is_client_used && !bookie_upkeep_status(shard->upkeep).is_collecting)
@@ -39,7 +40,8 @@ static void on_state(struct meta_client *client, enum meta_client_state state) {
         bookie_shard_client_close(shard);
 }
 
-// Requests wait for the connection. The list of servers was checked with the cookies.
+// Opens the shard's metadata client; requests wait until it is connected. The cookie check has
+// already validated the list of servers.
 static void client_open(struct bookie_shard *shard) {
     const struct meta_client_options options = {.servers = shard->config.servers,
                                                 .security = shard->config.security,

@@ -7,7 +7,7 @@
 static const char tls_factory[] = "org.apache.bookkeeper.tls.TLSContextFactory";
 static const char roles_factory[] = "org.apache.bookkeeper.tls.BookieAuthZFactory";
 
-// BookKeeper's own bk_server.conf says null where a key is not set.
+// Returns NULL for an unset key: empty, or "null" as in BookKeeper's own bk_server.conf.
 static const char *given(const char *text) {
     return text[0] && strcmp(text, "null") != 0 ? text : NULL;
 }
@@ -50,8 +50,8 @@ static const char *key_type(const struct bookie_values *values) {
     return given(values->client_key_type) ? values->client_key_type : values->tls_key_type;
 }
 
-// As in BookKeeper, each key of the client replaces that of the server. clientKeyStore has its own
-// certificate unless it is PEM.
+// Returns the client's TLS settings. As in BookKeeper, each client key overrides the matching
+// server key. clientKeyStore contains its own certificate unless it is PEM.
 static struct rt_tls client_tls(const struct bookie_values *values) {
     struct rt_tls tls = server_tls(values);
     if (given(values->client_key_store)) {

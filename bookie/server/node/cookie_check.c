@@ -73,7 +73,8 @@ static void finish(struct bookie_cookie_check *cookie_check, rt_err err) {
     meta_client_close(cookie_check->client, &cookie_check->closed);
 }
 
-// A name that ends with a slash or a dash gets the id of the bookie.
+// Builds the path of `name` below the root. If it ends with a slash or a dash, the bookie's id is
+// appended.
 static const char *path_of(struct bookie_cookie_check *cookie_check, char path[PATH_SIZE],
                            const char *name) {
     struct rt_bytes id = cookie_check->cookies->own.bookie;
@@ -126,7 +127,7 @@ static void create_done(struct meta_client_op *op, rt_err err, const struct prot
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     (void)reply;
     if (is_no_answer(cookie_check, err)) return;
-    // An earlier attempt has created it, but its reply was lost. Compare the cookies again.
+    // An earlier attempt has written the cookie, but its reply was lost. Compare the cookies again.
     if (err && (op->zk_err == PROTO_ZK_ERR_NODEEXISTS || op->zk_err == PROTO_ZK_ERR_BADVERSION))
         return step_run(cookie_check, STEP_INSTANCE);
     if (err) return refused(cookie_check, "the cookie cannot be written", op->zk_err);
@@ -199,7 +200,8 @@ static void cookie_done(struct meta_client_op *op, rt_err err, const struct prot
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
         return refused(cookie_check, "the cookie cannot be read", op->zk_err);
     cookie_check->has_remote = !err;
-    // An epoch from before the cookie belongs to an earlier bookie with this id.
+    // Ignores an epoch from before the cookie was created: it belongs to an earlier bookie with
+    // this id.
     if (err || reply->body.stat.czxid > cookie_check->epoch_zxid) cookie_check->events->epoch = 0;
     if (!err) {
         struct rt_bytes text = rt_arena_copy(&cookie_check->arena, reply->body.data);
@@ -262,7 +264,8 @@ static void epoch_done(struct meta_client_op *op, rt_err err, const struct proto
     step_run(cookie_check, STEP_INSTANCE);
 }
 
-// After a migration to another metadata store, writes here would be lost.
+// Fails the check if the metadata are being or have been migrated to another store, because writes
+// here would be lost.
 static void move_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     if (is_no_answer(cookie_check, err)) return;

@@ -16,7 +16,7 @@
 struct bookie_cookie_check;
 
 struct bookie_cookie_check_events {
-    // Called once. The check has been freed then.
+    // Called once, after the check has been freed.
     void (*done)(struct bookie_cookie_check_events *events, rt_err err, const char *why);
     uint64_t epoch;  // result: that of the bookie in the metadata (epoch.h)
 };

@@ -38,7 +38,8 @@ static bool is_relative_end_of(struct rt_bytes end, struct rt_bytes path) {
            (start == 0 || path.data[start - 1] == '/');
 }
 
-// A list of ledger or index directories begins with their number, which matches only itself.
+// Returns whether two lists of directories match. A list of ledger or index directories begins with
+// their count, which must be equal.
 static bool lists_match(struct rt_bytes a, struct rt_bytes b, char separator, bool may_move) {
     while (a.size && b.size) {
         struct rt_bytes one = proto_text_take(&a, separator),
@@ -52,7 +53,8 @@ static bool lists_match(struct rt_bytes a, struct rt_bytes b, char separator, bo
 }
 
 bool bookie_cookie_paths_match(const struct proto_cookie *a, const struct proto_cookie *b) {
-    // A standalone has one directory of each kind. With more, equal names would hide a new order.
+    // A standalone's directories may move only if it has one of each kind. With more, comparing
+    // only the last path components could hide a changed order.
     bool may_move = is_of_standalone(a->bookie) && !a->has_index_dirs && a->journal_dirs.size &&
                     !memchr(a->journal_dirs.data, ',', a->journal_dirs.size) &&
                     rt_bytes_starts_with(a->ledger_dirs, RT_BYTES_LITERAL("1\t"));

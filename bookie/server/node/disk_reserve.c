@@ -10,8 +10,9 @@
 
 enum {
     PATH_SIZE = 1024,
-    // After a write without space, RocksDB resumes once its largest write buffer (8 MiB) fits. A
-    // journal segment or a large flush does not fit into this, and so cannot take it away.
+    // The space released for deletions. After a write failed on a full disk, RocksDB resumes once
+    // its largest write buffer (8 MiB) fits. A journal segment or a large flush does not fit into
+    // this space, and so cannot use it up.
     DELETION_BYTES = 10 << 20,
     NOISE_BYTES = 256 << 10,
     SHARDS_PER_RESERVE = 4,  // each shard opens an index and a journal
@@ -101,7 +102,7 @@ bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve) {
 
 // SHRINKING THE RESERVE
 
-// 0 also for a file that cannot be read.
+// Returns the file's size, or 0 if it cannot be read.
 static uint64_t size_now(struct bookie_disk_reserve *reserve, const char *path) {
     struct rt_file *file;
     uint64_t size = 0;
@@ -164,7 +165,8 @@ static rt_err noise_write_now(struct bookie_disk_reserve *reserve, struct rt_fil
     return err ? err : rt_file_sync_now(file);
 }
 
-// On ZFS an allocation succeeds and takes no space.
+// Allocates the reserve and checks that the free disk space has shrunk, because on ZFS an
+// allocation succeeds without taking space.
 static rt_err space_take_now(struct bookie_disk_reserve *reserve, const char *dir,
                              struct rt_file *file) {
     struct rt_disk_space before, after;

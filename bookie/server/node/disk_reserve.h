@@ -27,7 +27,8 @@ struct bookie_disk_reserve *bookie_disk_reserve_new(struct rt_machine *machine,
                                                     struct bookie_disk_reserve_events *events);
 // Must run before anything else is opened; blocks. Releases the reserve of full disks.
 void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve);
-// The same for a process that opens other stores on these disks before its bookie.
+// Like bookie_disk_reserve_use_now, for a process that opens other stores on these disks before its
+// bookie.
 void bookie_disk_reserve_release_now(struct rt_machine *machine,
                                      const struct bookie_config *config);
 bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve);

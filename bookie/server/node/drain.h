@@ -20,8 +20,8 @@ struct bookie_drain {
     bool is_busy, starts_again;
 };
 
-// Follows the record for one session. Its end also ends this; the struct must exist until the
-// client is closed. The strings are borrowed.
+// Watches the drain record until the client's session ends. The struct must exist until the client
+// is closed. The strings are borrowed.
 void bookie_drain_follow(struct bookie_drain *drain, struct meta_client *client, const char *root,
                          const char *bookie_id);
 

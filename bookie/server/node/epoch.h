@@ -33,7 +33,8 @@ struct bookie_epoch {
 uint64_t bookie_epoch_parse(struct rt_bytes text);
 // Compares the disk with `recorded`, the value in the metadata. Returns whether the disk is behind.
 bool bookie_epoch_open_now(struct bookie_node *node, uint64_t recorded);
-// Needs the registrar. The shards must have stored the consequence of a disk that was behind.
+// Needs the registrar. If the disk was behind, the shards must already have stored the result of
+// that finding.
 void bookie_epoch_start(struct bookie_node *node);
 // Sends a last value without waiting for the answer, then runs `part_closed` of the bookie. Returns
 // false if there is nothing to do.

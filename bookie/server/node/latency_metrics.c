@@ -46,7 +46,7 @@ struct bookie_latency_metrics {
     struct shown_quantile shown[LATENCIES][QUANTILES];
     struct rt_histogram last[LATENCIES];  // the whole minute before
     unsigned shard_count;
-    // Each shard has its own, so that loops do not write to the same memory.
+    // Each shard has its own histograms, so that loops do not write to the same memory.
     struct rt_histogram current[][LATENCIES];
 };
 

@@ -14,8 +14,8 @@ enum { PATH_SIZE = 512 };
 
 static void steps_start(struct bookie_migration *migration);
 
-// Returns true if the next step follows. A lost connection or a change begins the steps anew; any
-// other error means that the session is over.
+// Returns true if the caller should run the next step. A lost connection or a change restarts the
+// steps; any other error means that the session is over.
 static bool is_answered(struct bookie_migration *migration, rt_err err) {
     bool has_reply = !err || err == RT_EREFUSED;
     migration->is_busy = false;

@@ -25,8 +25,8 @@ struct bookie_migration {
     bool has_reported_start, has_reported_end;
 };
 
-// Takes part in migrations for one session. The bookie must not close the session before it stops.
-// The end of the session ends this too; the struct must exist until the client is closed.
+// Takes part in metadata migrations until the client's session ends. The bookie must not close the
+// session before it stops. The struct must exist until the client is closed.
 void bookie_migration_join(struct bookie_migration *migration, struct meta_client *client,
                            const char *bookie_id);
 

@@ -1,5 +1,5 @@
-// When the bookie is read-only, and when it stops by itself: full disks, failed disks, and errors
-// that are final.
+// Decides when the bookie is read-only and when it stops by itself: on full disks, failed disks and
+// unrecoverable errors.
 #include "bookie/server/node/node_internal.h"
 #include "bookie/server/node/shard_config.h"
 #include "runtime/log.h"
@@ -42,8 +42,9 @@ static void mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
     if (shard->upkeep) bookie_upkeep_on_filling(shard->upkeep, mode->is_any_filling);
     if (shard->upkeep)
         bookie_upkeep_on_disks(shard->upkeep, mode->is_any_warned, mode->is_any_full);
-    // While a flush waits for space, the journal and the other half of the write cache take the few
-    // entries of a recovery. A topic cannot be read or deleted before its recovery.
+    // A recovery may still write while a flush waits for space: its few entries fit into the
+    // journal and the other half of the write cache. A topic cannot be read or deleted before its
+    // recovery.
     if (shard->core)
         bookie_core_set_read_only(shard->core, mode->is_read_only,
                                   mode->has_room_for_recovery && !shard->journals_starved);
@@ -67,8 +68,8 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
     mode->is_read_only = bookie_node_is_read_only(node);
     mode->has_room_for_recovery =
         mode->space.free_bytes >= node->options.config->values.usable_for_recovery;
-    // The registration of an earlier process may still exist, and does not show the doubt. So a
-    // bookie in doubt tells its clients of no disk until it has registered.
+    // A bookie in doubt about its data reports no disk space to clients until it has registered,
+    // because an earlier process's registration, which does not show the doubt, may still exist.
     if (node->is_in_doubt && !node->served) mode->space = (struct rt_disk_space){0};
     mode->is_of_disk_check = is_of_disk_check;
     mode->is_any_full = bookie_node_is_full(node) || bookie_disk_reserve_is_used(node->reserve);

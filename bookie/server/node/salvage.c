@@ -72,7 +72,8 @@ rt_err bookie_salvage_store_open_now(struct bookie_shard *shard,
     if (err == RT_EREFUSED) return refuse(shard, damage.text, why);
     if (err) return rt_why_prefix(why, err, "saving the damaged store");
     if (refuses_loss(shard)) damage_report(shard, damage.text);
-    // What is left outside of the new index does not verify, whatever the state of the journals.
+    // Opens the store without these checks: whatever is outside the new index fails verification,
+    // regardless of the state of the journals.
     options->watermark = NULL;
     options->events->journal_check = NULL;
     return bookie_store_open_now(shard->machine, shard->loop, options, &shard->store, why);
@@ -87,7 +88,8 @@ struct journal_salvage {
     uint64_t owner;
 };
 
-// Files of another journal are a mistake of an operator, and no damage.
+// Fails if the segment belongs to another journal: that is an operator's mistake, not damage to
+// salvage.
 static rt_err segment_check(struct bookie_journal_view *view,
                             const struct bookie_journal_segment_facts *facts, struct rt_why *why) {
     const struct journal_salvage *salvage = rt_container_of(view, struct journal_salvage, view);
@@ -110,7 +112,8 @@ static rt_err doubt_store(struct bookie_store *store, struct rt_why *why) {
     return err ? rt_why_set(why, err, "flags of the index: %s", rt_err_text(err)) : RT_OK;
 }
 
-// Opening a journal also writes. A failed write says nothing about the records that it has.
+// Returns whether the journal passes a read-only check. Opening a journal also writes, and a failed
+// write says nothing about the journal's records.
 static bool journal_verifies(const struct bookie_shard *shard,
                              const struct bookie_journal_options *options,
                              struct bookie_mark from) {
@@ -122,8 +125,8 @@ static bool journal_verifies(const struct bookie_shard *shard,
     return !err;
 }
 
-// The index keeps its old mark until a flush of the new journal. A start before that salvages
-// again.
+// Opens the journal, and salvages it if it is damaged. The index keeps its old mark until a flush
+// of the new journal, so a restart before that salvages again.
 rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned index,
                                        struct bookie_journal_options *options, struct rt_why *why) {
     struct bookie_journal **journal = &shard->journals[index];
@@ -157,7 +160,7 @@ rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt
     if (!shard->watermarks.lost)
         return shard->watermarks.has_bad_slot ? bookie_store_set_unsure_now(shard->store, why)
                                               : RT_OK;
-    // A salvage removes a watermark itself, after it has demanded the loss check.
+    // A missing watermark is expected here: a salvage removes it after requesting the loss check.
     if (flags & (unsigned)BOOKIE_STORE_UNCHECKED) return RT_OK;
     damage_report(shard, rt_arena_print(&shard->arena,
                                         "the file %s of shard %u is missing or damaged, so a "

@@ -24,7 +24,7 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
 // durably. A new store and a rebuilt index lack it, and earlier releases clear it.
 enum { BOOKIE_SHARD_HAS_WATERMARKS = 1 << 5 };
 
-// A lost watermark is damage, because journal or index may have lost their ends
+// Treats a lost watermark as damage, because the journal or the index may have lost its end
 // unnoticed. A bookie that has the only replicas just reports it. Needs the store; call it before
 // the watermarks are created again.
 rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt_why *why);

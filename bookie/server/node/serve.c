@@ -23,8 +23,8 @@ static void space_tell(struct bookie_server_events *events, uint64_t *total_byte
     *free_bytes = space.free_bytes;
 }
 
-// Without this address, for example because the host name is too long for one, clients in this
-// process use the network, too.
+// Listens on an address for clients in this process. If that fails, for example because the host
+// name is too long, they use the network too.
 static void local_listen(struct bookie_node *node) {
     struct rt_why why = {{0}};
     char address[BOOKIE_NODE_ADDRESS_SIZE];
@@ -142,7 +142,7 @@ static void info_publish(struct bookie_node *node) {
     rt_buf_fini(&info);
 }
 
-// Returns whether it has changed.
+// Reads the earliest expiry of the TLS certificates. Returns whether it has changed.
 static bool certificate_end_read(struct bookie_node *node) {
     struct rt_buf end = {0};
     rt_tls_first_end_print(&end);
@@ -190,7 +190,8 @@ static struct meta_client *damage_client(struct meta_damage_sender *sender) {
     return bookie_registrar_client(node->registrar);
 }
 
-// DOUBT begins only at a start. The registration shows it until no shard has it any more.
+// DOUBT about the data arises only at start-up. The registration shows it until no shard is in
+// doubt any more.
 
 // Polled because the doubt is a flag in the store of each shard, on other loops.
 enum { DOUBT_POLL_MS = 250 };
@@ -248,7 +249,7 @@ static void upkeep_opened(struct bookie_visit *visit) {
     bookie_node_apply_read_only(node);
 }
 
-// A visit with `at_loop` ends after all that were started before it.
+// Does nothing. It is set as `at_loop` because such a visit ends only after all earlier visits.
 static void loop_pass(struct bookie_visit *visit, struct rt_loop *loop) {
     (void)visit, (void)loop;
 }

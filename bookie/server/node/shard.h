@@ -21,12 +21,12 @@
 // Ledger ids from here on are never given to clients. The sanity check uses them.
 #define BOOKIE_SANITY_FIRST_ID (INT64_MAX - UINT32_MAX)
 
-// Called on the bookie's loop, in the order in which they happened.
+// Callbacks that run on the bookie's loop, in the order in which the events happened.
 struct bookie_shard_events {
-    // The shard can serve. With finds_last_ledger, `last_ledger` is the highest id that it knows,
-    // or -1. Otherwise, and on a full disk, it is INT64_MAX.
+    // Called when the shard can serve. With finds_last_ledger, `last_ledger` is the highest id that
+    // it knows, or -1. Otherwise, and on a full disk, it is INT64_MAX.
     void (*ready)(struct bookie_shard_events *events, int64_t last_ledger);
-    // Its store or a journal waits for disk space, or no longer does.
+    // Called when the shard's store or a journal begins or ceases to wait for disk space.
     void (*starved)(struct bookie_shard_events *events, bool is_starved);
     void (*failed)(struct bookie_shard_events *events, rt_err err, const char *what);
     void (*lost)(struct bookie_shard_events *events, const char *what);  // as in node.h

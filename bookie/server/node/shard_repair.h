@@ -16,7 +16,8 @@ struct bookie_repair_queue {
 };
 void bookie_repair_queue_init(struct bookie_repair_queue *queue, struct rt_loop *loop,
                               struct bookie_repairer *repairer);
-// Cancels all requests, without an answer. Must be called before the upkeep of any shard stops.
+// Cancels all requests without completing them. Must be called before the upkeep of any shard
+// stops.
 void bookie_repair_queue_stop(struct bookie_repair_queue *queue);
 
 struct bookie_repair_relay {

@@ -23,8 +23,8 @@ unsigned bookie_shards_advised(const struct bookie_config *config, unsigned loop
     return count < ADVISED_MAX ? count : ADVISED_MAX;
 }
 
-// Shards that are added change what earlier releases can open. So a bookie that has data in a
-// single shard gets more only on an operator's request.
+// Returns the number of shards to run. A bookie that has data in a single shard gets more only on
+// an operator's request, because adding shards changes what earlier releases can open.
 unsigned bookie_node_shards_wanted(const struct bookie_node *node) {
     unsigned stored = bookie_shard_count(&node->cookies.rule);
     unsigned wanted = (unsigned)node->options.config->values.shards;

@@ -20,7 +20,8 @@ static struct rt_bytes trimmed(struct rt_bytes text) {
     return text;
 }
 
-// Of several parts with the code 0 the last one counts, as in BookKeeper.
+// Returns the role in an organizational unit. Of several fields with the code 0 the last one
+// counts, as in BookKeeper.
 static struct rt_bytes role_of(struct rt_bytes unit) {
     struct rt_bytes role = {0};
     while (unit.size) {

@@ -16,7 +16,7 @@
 // A link is blocked when about this many bytes of adds have not been taken by the core.
 enum { BOOKIE_LINK_BYTES_MAX = 8 << 20 };
 
-// Loop: that of its core. It must live until the server has closed.
+// Belongs to the loop of its core, and must live until the server has closed.
 struct bookie_backend {
     struct rt_loop *loop;
     struct bookie_core *core;
@@ -28,7 +28,8 @@ void bookie_backend_init(struct bookie_backend *backend, struct rt_loop *loop,
 // Forwards the events of the core.
 void bookie_backend_set_congested(struct bookie_backend *backend, bool is_congested);
 
-// Loop: that of the connections. It must live until `receipts` is 0 and all its calls are done.
+// Belongs to the loop of the connections, and must live until `receipts` is 0 and all its calls are
+// done.
 struct bookie_link {
     struct rt_loop *loop;
     struct bookie_backend *backend;

@@ -13,8 +13,8 @@ unsigned bookie_shard_count(const struct bookie_shard_rule *rule) {
     return rule->step_count ? rule->steps[rule->step_count - 1].shards : 1;
 }
 
-// Fibonacci hashing spreads consecutive ids evenly, and also every second or third id, as a topic's
-// ledgers have when those of its cursors lie between them. Stored data depends on this function.
+// Uses Fibonacci hashing, which spreads consecutive ids evenly, and also every second or third id
+// (a topic's ledgers, with its cursors' ledgers in between). Stored data depends on this function.
 unsigned bookie_shard_of(const struct bookie_shard_rule *rule, int64_t ledger) {
     uint64_t hash = (uint64_t)ledger * UINT64_C(0x9e3779b97f4a7c15) >> 32;
     for (unsigned i = rule->step_count; i-- > 0;) {

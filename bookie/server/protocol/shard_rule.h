@@ -27,15 +27,16 @@ struct bookie_shard_rule {
 
 unsigned bookie_shard_count(const struct bookie_shard_rule *rule);
 unsigned bookie_shard_of(const struct bookie_shard_rule *rule, int64_t ledger);
-// Spreads the ledgers from `from` on over `shards`, which is more than before. The bookie must not
-// know any of these ledgers.
+// Adds a step to the rule: ledgers with ids of `from` or higher are spread over `shards` shards,
+// which must be more than before. The bookie must not know any of these ledgers.
 void bookie_shard_rule_grow(struct bookie_shard_rule *rule, int64_t from, unsigned shards);
 bool bookie_shard_rule_equal(const struct bookie_shard_rule *a, const struct bookie_shard_rule *b);
 
-// Appends the line and its end. Appends nothing for one shard.
+// Appends the rule as one line, with its line feed. Appends nothing for one shard.
 void bookie_shard_rule_encode(const struct bookie_shard_rule *rule, struct rt_buf *out);
-// Removes the line from the beginning of `text`. A text without it gives the rule of one shard.
-// RT_EUNSUPPORTED: a later format. RT_EPROTO: a malformed line.
+// Parses the rule's line and removes it from the beginning of `text`. A text without it gives the
+// rule for one shard. Fails with RT_EUNSUPPORTED for a later format, and RT_EPROTO for a malformed
+// line.
 rt_err bookie_shard_rule_decode(struct rt_bytes *text, struct bookie_shard_rule *rule);
 
 #endif

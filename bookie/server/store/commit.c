@@ -1,4 +1,5 @@
-// Numbered batches of the index, and the watermark that follows them and the direct writes.
+// Commits numbered batches to the index, and reports the watermark that tracks these commits and
+// the direct writes.
 #include <assert.h>
 
 #include "bookie/server/store/store_internal.h"

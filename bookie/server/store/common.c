@@ -11,8 +11,8 @@ static size_t half_bytes(const struct bookie_cache_half *half) {
     return half->used_bytes + bookie_cache_spare_bytes(half);
 }
 
-// Whether slices keep more than a quarter of the budget. Memory of a journal has no budget: the
-// journal limits it.
+// Returns whether slices hold more than a quarter of the budget. A journal's memory has no budget,
+// because the journal limits it.
 static bool is_tight(const struct bookie_store *store, const struct rt_budget *budget) {
     if (!budget) return false;
     size_t used = rt_budget_used(budget);
@@ -22,8 +22,8 @@ static bool is_tight(const struct bookie_store *store, const struct rt_budget *b
     return used > own && used - own > budget->limit_bytes / 4;
 }
 
-// Small bodies are copied, because a slice would keep a whole segment or extent in memory. Large
-// ones are copied too if memory is tight.
+// Returns a slice with `body`. Small bodies are copied, because a reference would keep a whole
+// segment or extent in memory. Large ones are copied too if memory is tight.
 struct rt_slice bookie_store_slice(struct bookie_store *store, struct rt_slab *slab,
                                    struct rt_bytes body) {
     if (body.size < COPY_BELOW || body.size < slab->capacity / 64 || is_tight(store, slab->budget))

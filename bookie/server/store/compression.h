@@ -28,7 +28,8 @@ struct bookie_compression {
 bool bookie_compression_try(struct bookie_compression *compression, int64_t ledger);
 void bookie_compression_note(struct bookie_compression *compression, int64_t ledger,
                              bool has_shrunk);
-// Whether the last attempt succeeded, or a first one is certain to be made.
+// Returns whether the ledger's next extent is likely to be compressed: the last attempt succeeded,
+// or a first one is certain to be made.
 bool bookie_compression_is_likely(const struct bookie_compression *compression, int64_t ledger);
 
 #endif

@@ -96,8 +96,8 @@ static void run_flushed(struct bookie_flush_op *op, rt_err err) {
     run_complete(rt_container_of(op, struct bookie_direct_run, flush), err);
 }
 
-// The entries are not marked as placed, so the flush of their half writes them. If that flush has
-// begun, it is still waiting for this run.
+// Leaves a run that cannot be written to the flush of its half of the write cache, which writes all
+// entries not marked as placed. If that flush has begun, it is still waiting for this run.
 static void run_strand(struct bookie_store *store, struct bookie_direct_run *run) {
     store->direct.run_count[run->half]--;
     if (store->failure) return run_complete(run, store->failure);
@@ -150,7 +150,8 @@ static void piece_write(struct bookie_store *store, size_t offset) {
                   !rt_planted(store->planted_no_sync), batch_written);
 }
 
-// Only a large entry makes a batch so large, and few simulations have one.
+// Returns the most bytes to write at once. Only a large entry makes a batch large enough to be
+// split, and few simulations have one, so they also split at random.
 static size_t piece_bytes(const struct bookie_store *store) {
     if (rt_machine_chance(store->machine, "direct.pieces", PAGE_PIECES_PER_MILLION))
         return RT_FILE_ALIGN;
@@ -173,8 +174,9 @@ static void write_begin(struct bookie_store *store) {
     piece_write(store, 0);
 }
 
-// The next batch is already being written when the operations complete. Its successor begins at the
-// end of the turn at the earliest, so `batch` is not used again meanwhile.
+// Called when a write of the batch ends. The next batch is already being written when this batch's
+// operations complete. The one after it begins no earlier than the end of the turn, so `batch` is
+// not reused meanwhile.
 static void batch_written(struct rt_file_op *op, rt_err err) {
     struct bookie_direct *direct = rt_container_of(op, struct bookie_direct, file_op);
     struct bookie_store *store = store_of(direct);
@@ -219,8 +221,9 @@ static void encode_ran(struct rt_work *work) {
     rt_flush_later(store_of(direct)->loop, &direct->turn_end);
 }
 
-// Copying takes less time than a trip to a worker, which may be waiting for a disk. Compressing
-// would hold up the loop for milliseconds.
+// Returns whether to encode the batch on a worker: only if it is likely to be compressed, which
+// would block the loop for milliseconds. Plain copying is faster than a trip to a worker, which may
+// be waiting for a disk.
 static bool needs_worker(const struct bookie_store *store,
                          const struct bookie_direct_batch *batch) {
     if (!store->compress) return false;
@@ -278,8 +281,9 @@ static bool may_begin(const struct bookie_direct *direct) {
     return !direct->writing || direct->queue_bytes >= AHEAD_BYTES;
 }
 
-// A file with a failed batch has to leave the list with the flush of that batch, or a replay could
-// put its entries over newer versions. So no batch of the active half may still be meant for it.
+// Returns whether the frozen half's runs are written and the next batch does not go to a file with
+// a failed batch. Such a file must leave the list with the flush of the failed batch, or a replay
+// could put its entries over newer versions.
 static bool is_frozen_written(const struct bookie_store *store) {
     const struct bookie_direct *direct = &store->direct;
     return direct->run_count[store->active ^ 1] == 0 &&

@@ -65,14 +65,14 @@ struct bookie_direct_file {
     struct rt_file *handle;  // NULL: an earlier process has written the file
     uint64_t end;            // offset of the next batch
     uint64_t synced_end;     // of the last durable batch; 0: not known
-    // For each half of the write cache: whether a batch of it was given a place here, and the end
-    // of its last durable one, or 0.
+    // For each half of the write cache: whether one of its batches was assigned to this file, and
+    // the end of its last durable batch here, or 0.
     bool has_batch[2];
     uint64_t durable_end[2];
     bool is_retired;  // gets no further entries; waiting runs may still be written to it
     bool is_ended;    // gets no further batches
-    // A write has failed, or an earlier process has left a tail. That is cut off when the file
-    // leaves the list.
+    // The file has leftover bytes at its end, from a failed write or an earlier process. They are
+    // cut off when the file leaves the list.
     bool has_rest;
     unsigned failed_half;  // of the batch that could not be written
 };
@@ -122,7 +122,7 @@ bool bookie_direct_is_quiet(const struct bookie_store *store);
 // Adds an entry of the active half to `run`, or to a new run if `run` is NULL or cannot take it.
 void bookie_direct_add(struct bookie_store *store, struct bookie_direct_run *run,
                        struct bookie_ledger *ledger, int64_t entry, struct bookie_journal_op *op);
-// Fails the operations that wait for a flush, which has found no space.
+// Fails the operations that wait for a flush. Called when the flush has found no disk space.
 void bookie_direct_stranded_fail(struct bookie_store *store);
 void bookie_direct_memory_free(struct bookie_store *store);  // of the batches, if none is in use
 
@@ -151,7 +151,7 @@ bool bookie_direct_has_room(struct bookie_store *store, size_t size);
 struct bookie_direct_file *bookie_direct_file_choose(struct bookie_store *store, size_t size);
 void bookie_direct_file_fail(struct bookie_store *store, const struct bookie_direct_batch *batch,
                              rt_err err);
-// Ends the files that get no further entries, unless runs are waiting.
+// Ends the files that are to get no further entries, unless runs are waiting.
 void bookie_direct_files_tidy(struct bookie_store *store);
 void bookie_direct_files_end(struct bookie_store *store);  // all of them; no run may wait
 bool bookie_direct_needs_flush(const struct bookie_store *store);

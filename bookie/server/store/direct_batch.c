@@ -14,8 +14,9 @@ uint64_t bookie_direct_generation_after(uint64_t generation) {
     return (generation | LOW_BITS) + 1 + LOW_BITS;
 }
 
-// The highest tag is not used, so that the generation is below that of the flush. The owner id is
-// random, so a client cannot send data that looks like the beginning of a batch.
+// Returns the tag of the batch at this position. The highest tag is not used, so that the batch's
+// generation is below that of the flush. The owner id is random, so a client cannot send data that
+// looks like the beginning of a batch.
 static uint64_t tag_of(uint64_t owner, uint64_t file, uint64_t offset) {
     uint8_t bytes[3 * sizeof(uint64_t)];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));

@@ -77,7 +77,8 @@ static void state_list(struct bookie_state *state, uint64_t id) {
     state->direct_files[state->direct_count++] = id;
 }
 
-// After an error the batch may be in the index all the same, so the file stays on the disk.
+// Called when the index write that lists the new file ends. After an error the write may have taken
+// effect anyway, so the file stays on the disk.
 static void listed(struct rt_kv_op *kv_op, rt_err err) {
     struct bookie_direct_creation *creation =
         rt_container_of(kv_op, struct bookie_direct_creation, kv_op);
@@ -130,7 +131,7 @@ static void creation_start(struct bookie_store *store) {
 
 // CHOOSING A FILE
 
-// Returns the first file behind `link` that has not ended, or NULL.
+// Returns the first file after `link` that has not ended, or NULL.
 static struct bookie_direct_file *file_after(struct bookie_store *store, struct rt_list *link) {
     for (link = link->next; link != &store->direct.files; link = link->next) {
         if (!file_at(link)->is_ended) return file_at(link);
@@ -138,7 +139,8 @@ static struct bookie_direct_file *file_after(struct bookie_store *store, struct 
     return NULL;
 }
 
-// A file without batches takes one of any size.
+// Returns whether the file accepts a batch of `size` bytes. A file without batches accepts any
+// size.
 static bool file_takes(const struct bookie_store *store, const struct bookie_direct_file *file,
                        size_t size) {
     const struct bookie_dir *dir = &store->dirs[file->dir];

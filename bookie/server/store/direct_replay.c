@@ -33,7 +33,8 @@ static rt_err extent_replay(struct bookie_direct_tail *tail, const struct bookie
                             struct rt_why *why) {
     struct bookie_store *store = rt_container_of(tail, struct replay, tail)->store;
     struct bookie_ledger *ledger;
-    // An index that is rebuilt before the tail is cut off has to prefer the new extents.
+    // Raises the generation, so that an index that is rebuilt before the tail is cut off prefers
+    // the new extents.
     if (store->state.generation < extent->head.generation)
         store->state.generation = bookie_direct_generation_after(extent->head.generation);
     rt_err err = bookie_ledger_acquire_now(store, extent->head.ledger, &ledger, why);
@@ -74,7 +75,8 @@ rt_err bookie_direct_check_now(struct bookie_store *store, struct rt_why *why) {
     return tails_read(store, &tail, why);
 }
 
-// The files end only after the last one was read. A flush before that leaves them all listed.
+// Replays the tails of the direct files. The files are ended only after the last one has been read,
+// so a flush before that leaves them all listed.
 rt_err bookie_direct_replay_now(struct bookie_store *store, struct rt_why *why) {
     struct replay replay = {{.machine = store->machine,
                              .kv = store->kv,

@@ -6,8 +6,8 @@ static uint64_t page_up(uint64_t offset) {
     return (offset + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
-// Reads the extent at `offset`, which has to belong to the batch at `batch`. RT_ENOTFOUND: no such
-// extent begins there. RT_ECORRUPT: one begins there, but does not verify.
+// Reads the extent at `offset`, which has to belong to the batch at `batch`. Fails with
+// RT_ENOTFOUND if no such extent begins there, and RT_ECORRUPT if one does but fails verification.
 static rt_err extent_read(const struct bookie_direct_tail *tail, struct bookie_extent_scan *scan,
                           uint64_t batch, uint64_t offset) {
     scan->at = offset;
@@ -43,7 +43,8 @@ static rt_err damaged(uint64_t end, uint64_t durable_end, struct rt_why *why) {
                       (unsigned long long)end, (unsigned long long)durable_end);
 }
 
-// A batch is written only when all earlier ones are durable, so even a torn one proves damage.
+// Fails if another batch begins after `end`. A batch is written only when all earlier ones are
+// durable, so even a torn one proves damage at `end`.
 static rt_err rest_check(const struct bookie_direct_tail *tail, struct bookie_extent_scan *scan,
                          uint64_t end, struct rt_why *why) {
     for (uint64_t page = page_up(end + 1); page < scan->end; page += RT_FILE_ALIGN) {

@@ -13,17 +13,19 @@ struct bookie_direct_tail {
     // walk and is returned.
     rt_err (*each)(struct bookie_direct_tail *tail, const struct bookie_extent *extent,
                    struct rt_why *why);
-    // Result: where a last batch stops verifying, which is torn or damaged; 0: there is none.
+    // Result: the offset at which a torn or damaged last batch fails verification, or 0 if there is
+    // no such batch.
     uint64_t dropped_at;
 };
 
-// RT_ECORRUPT: the tail is damaged before its last batch, or before `durable_end`, which is 0 if
-// it is not known.
+// Reads the tail. Fails with RT_ECORRUPT if it is damaged before its last batch, or before
+// `durable_end`, which is 0 if it is not known.
 rt_err bookie_direct_tail_read_now(struct bookie_direct_tail *tail, const char *path,
                                    const struct bookie_file_record *record, uint64_t durable_end,
                                    struct rt_why *why);
-// Whether a file that the index does not know has direct writes which are newer than `generation`,
-// that of the index. The index lists such a file before its first write, so it has lost that.
+// Checks whether a file unknown to the index has direct writes newer than `generation`, the index's
+// generation. If so, the index has lost data, because it lists such a file before the first write
+// to it.
 rt_err bookie_direct_tail_is_newer_now(const struct bookie_direct_tail *tail, const char *path,
                                        uint64_t file, uint64_t generation, bool *is_newer);
 

@@ -28,7 +28,8 @@ static uint64_t page_up(uint64_t offset) {
     return (offset + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
-// What a search cannot read is given up, so it takes only a lasting error for damage.
+// Reads from the file. A search retries after RT_EIO, because it gives up what it cannot read: only
+// a lasting error counts as damage.
 static rt_err file_read(struct bookie_extent_scan *scan, uint64_t at, void *bytes, size_t size,
                         size_t *got) {
     rt_err err = rt_file_read_now(scan->file, at, bytes, size, got);
@@ -38,7 +39,8 @@ static rt_err file_read(struct bookie_extent_scan *scan, uint64_t at, void *byte
     return err;
 }
 
-// Appends `size` bytes of the current extent to `stored`. RT_ECORRUPT: the file ends before.
+// Appends `size` bytes of the current extent to `stored`. Fails with RT_ECORRUPT if the file ends
+// first.
 static rt_err bytes_read(struct bookie_extent_scan *scan, size_t size) {
     size_t got = 0;
     uint64_t at = scan->at + scan->stored.size;
@@ -50,8 +52,8 @@ static rt_err bytes_read(struct bookie_extent_scan *scan, size_t size) {
     return got == size ? RT_OK : RT_ECORRUPT;
 }
 
-// Skips the zeroes with which a flush fills its last page. A search has no index that would miss an
-// extent with a zeroed header, so it looks at all of them.
+// Skips the zeroes with which a flush fills its last page. A search checks every byte of them,
+// because it has no index that would reveal a skipped extent with a zeroed header.
 static rt_err padding_skip(struct bookie_extent_scan *scan) {
     uint64_t next = page_up(scan->at);
     uint64_t left = next - scan->at;
@@ -143,17 +145,17 @@ static uint64_t header_find(struct bookie_extent_scan *scan, uint64_t at) {
     return scan->end;
 }
 
-// Returns the offset of the header that follows if the extent that was read last has this size, or
-// 0.
+// Returns the offset of the next header, assuming that the extent read last has this size, or 0 if
+// no header is there.
 static uint64_t header_behind(struct bookie_extent_scan *scan, uint32_t size) {
     scan->at = scan->offset + BOOKIE_EXTENT_HEADER + size;
     if (size == 0 || scan->at > scan->end || padding_skip(scan)) return 0;
     return header_find(scan, scan->at) == scan->at ? scan->at : 0;
 }
 
-// Moves behind the damaged extent that was read last, if a size in its header leads to the next
-// header. Of a compressed extent only the smaller size counts. If the header does not tell whether
-// it is one, and both sizes lead to a header, the extents between these are unproven.
+// Moves past the damaged extent that was read last, if a size in its header leads to the next
+// header. For a compressed extent only the smaller size counts. If the header does not tell whether
+// it is compressed, and both sizes lead to a header, the extents between these two are unproven.
 static bool end_find(struct bookie_extent_scan *scan) {
     uint32_t sizes[2];
     bookie_extent_head_sizes(rt_buf_bytes(&scan->stored), sizes);
@@ -164,7 +166,8 @@ static bool end_find(struct bookie_extent_scan *scan) {
     return scan->at != 0;
 }
 
-// The tag of a direct write depends on its place and on the random id of the store.
+// Returns whether the current extent begins a batch of direct writes. A batch's tag depends on its
+// position and on the random id of the store.
 static bool begins_batch(const struct bookie_extent_scan *scan) {
     return scan->offset % RT_FILE_ALIGN == 0 &&
            bookie_direct_is_of_batch(scan->head.generation, scan->owner, scan->file_id,
@@ -181,14 +184,15 @@ static bool ends_with_page(struct bookie_extent_scan *scan) {
            header_find(scan, next) == next;
 }
 
-// An entry may contain what looks like an extent. So without the end of the damaged extent, nothing
-// is certain within the reach of the largest extent.
+// An entry may contain what looks like an extent. So if the end of a damaged extent is unknown, all
+// extents found within the largest extent size after it are unproven.
 rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped) {
     scan->is_searching = true;
     for (*has_skipped = false;; *has_skipped = true) {
         rt_err err = bookie_extent_scan_next_now(scan);
         if (!err && begins_batch(scan)) scan->unproven_end = 0;
-        // An error of the index says nothing about the file.
+        // Goes on only after damage or a failed read of the file. An error of the index says
+        // nothing about the file.
         if (err != RT_ECORRUPT && !(err == RT_EIO && scan->has_read_failed)) return err;
         scan->has_unread |= err == RT_EIO;
         if (err == RT_ECORRUPT && ends_with_page(scan)) {

@@ -18,11 +18,12 @@ struct bookie_extent_scan {
     bool is_live;                        // the index contains this extent
     bool has_unread;                     // a search has passed over bytes that it could not read
     bool is_searching, has_read_failed;  // private
-    // An extent that a search finds before this offset may be a part of an entry.
+    // An extent that a search finds before this offset may only be bytes inside an entry.
     uint64_t unproven_end;
     uint64_t seen_bytes;
-    // Of the live extents that bookie_extent_scan_next_now() has met. An extent that begins with
-    // zeroes is taken for padding without an error, so compare this with the record of the file.
+    // The bytes of the live extents that bookie_extent_scan_next_now() has read. An extent that
+    // begins with zeroes is taken for padding without an error, so compare this with the record of
+    // the file.
     uint64_t live_bytes;
 };
 
@@ -30,17 +31,19 @@ struct bookie_extent_scan {
 rt_err bookie_extent_scan_open_now(struct bookie_extent_scan *scan, struct rt_machine *machine,
                                    struct rt_kv *kv, const char *path, uint64_t owner, uint64_t id,
                                    uint64_t size);
-// Also after an error of bookie_extent_scan_open_now().
+// Must also be called after bookie_extent_scan_open_now() has failed.
 void bookie_extent_scan_close_now(struct bookie_extent_scan *scan);
-// Reads the next extent. RT_ENOTFOUND: the end of the file. RT_ECORRUPT: damage at `offset`; the
-// next call continues behind it. `head` is zero if the damaged extent cannot be identified. RT_EIO.
+// Reads the next extent. Fails with RT_ENOTFOUND at the end of the file, with RT_EIO, or with
+// RT_ECORRUPT for damage at `offset`, which the next call skips. `head` is zero if the damaged
+// extent cannot be identified.
 rt_err bookie_extent_scan_next_now(struct bookie_extent_scan *scan);
-// Like bookie_extent_scan_next_now(), for a file that no index describes. Behind damage, and behind
-// a place that cannot be read, it searches the next extent that verifies. `has_skipped` tells
-// whether it had to. RT_ENOTFOUND: there is none.
+// Like bookie_extent_scan_next_now(), for a file that no index describes. After damage or an
+// unreadable range, it searches for the next valid extent and sets `has_skipped`. Fails with
+// RT_ENOTFOUND if there is none.
 rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped);
-// Reads the extent at `location`; the walk continues behind it. RT_ECORRUPT: it is damaged.
-// `stored` has the full size even then, with zeroes for missing bytes. RT_EIO.
+// Reads the extent at `location`; the walk continues after it. Fails with RT_EIO, or with
+// RT_ECORRUPT if the extent is damaged. `stored` has the full size even then, with zeroes for
+// missing bytes.
 rt_err bookie_extent_scan_read_now(struct bookie_extent_scan *scan,
                                    const struct bookie_location *location);
 

@@ -1,5 +1,5 @@
-// When a flush begins: after flushInterval, on request, or because the write cache is full; and
-// what it contains.
+// Decides when a flush begins (after flushInterval, on request, or because the write cache is full)
+// and what it contains.
 #include <assert.h>
 #include <string.h>
 

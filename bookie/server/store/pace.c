@@ -4,7 +4,7 @@
 
 #define IDLE_NS RT_NS_PER_S
 #define WAIT_MAX_NS RT_NS_PER_S
-// The journal may add this much on purpose (bookie/server/journal/group_wait.h).
+// The latency that the journal may add on purpose (bookie/server/journal/group_wait.h).
 #define SLACK_NS (2 * RT_NS_PER_MS)
 
 enum {
@@ -19,7 +19,7 @@ bool bookie_pace_is_idle(const struct bookie_pace *pace, uint64_t now_ns) {
     return pace->added_ns == 0 || now_ns > pace->added_ns + IDLE_NS;
 }
 
-// Adds that end at the same time had the same sync, and count once.
+// Records the latency of an add. Adds that end at the same time shared one sync, and count once.
 void bookie_pace_note_add(struct bookie_pace *pace, uint64_t now_ns, uint64_t took_ns) {
     if (now_ns <= pace->added_ns) return;
     if (pace->added_ns == 0) pace->recent_ns = pace->usual_ns = took_ns;

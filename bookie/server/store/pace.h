@@ -28,7 +28,7 @@ struct bookie_pace {
 void bookie_pace_note_add(struct bookie_pace *pace, uint64_t now_ns, uint64_t took_ns);
 bool bookie_pace_is_idle(const struct bookie_pace *pace, uint64_t now_ns);
 bool bookie_pace_is_slow(const struct bookie_pace *pace, uint64_t now_ns);
-// A step that began at `begun_ns` has ended.
+// Records that a step that began at `begun_ns` has ended.
 void bookie_pace_spend(struct bookie_pace *pace, uint64_t begun_ns, uint64_t now_ns);
 uint64_t bookie_pace_wait_ns(const struct bookie_pace *pace, uint64_t now_ns);  // a second at most
 // How much a step should write at once, because a sync may have to wait for all of it.

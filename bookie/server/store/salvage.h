@@ -15,8 +15,8 @@
 struct bookie_salvage {
     // Where the replay of each journal begins if the index is rebuilt.
     struct bookie_mark journal_begins[BOOKIE_JOURNALS_MAX];
-    // For an operator: also reads the extents that an intact index names, and keeps unproven ones
-    // (rebuild.h).
+    // Set for an operator's salvage: it also reads the extents that an intact index names, and
+    // keeps unproven ones (rebuild.h).
     bool verifies;
     bool refuses_loss;  // changes nothing if entries are lost
     bool was_at_risk;   // for a rebuilt index: the bookie acknowledges adds that are only in memory
@@ -28,7 +28,8 @@ struct bookie_salvage {
     uint64_t damages;  // places where unknown entries may be lost
 };
 
-// RT_EREFUSED: because of `refuses_loss`. RT_ECORRUPT: the files belong to different stores.
+// Fails with RT_EREFUSED if `refuses_loss` forbids the salvage, and with RT_ECORRUPT if the files
+// belong to different stores.
 rt_err bookie_store_salvage_now(struct rt_machine *machine,
                                 const struct bookie_store_options *options,
                                 struct bookie_salvage *salvage, struct rt_why *why);

@@ -32,9 +32,10 @@ static inline bool bookie_location_is_compressed(const struct bookie_location *l
     return location->stored_size < location->plain_size;
 }
 
-// Whether an entry can be read without the rest of this extent, and that saves much.
+// Returns whether one entry can be read without the rest of this extent, and doing so saves much.
 bool bookie_single_read_pays(const struct bookie_location *location);
-// Replaces the content of `body`. Returns false if the extent has to be loaded.
+// Reads one entry into `body`, replacing its content. Returns false if the whole extent has to be
+// loaded.
 bool bookie_single_read_now(struct rt_file *file, const struct bookie_location *location,
                             int64_t entry, struct rt_buf *body, size_t *read_bytes);
 

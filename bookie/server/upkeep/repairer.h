@@ -24,13 +24,13 @@ struct bookie_repair_request {
     // calls `settled`. From then on the bookie may answer "no such entry" again.
     bool in_limbo;
     void (*settled)(struct bookie_repair_request *repair_request);
-    // The ledger is unsure (integrity/loss_check.h). Only its open segment is copied. RT_OK: the
-    // ledger has none on this bookie, or all other replicas lack an entry, and the bookie has its
-    // entries before that one.
+    // The ledger is unsure (integrity/loss_check.h), and only its open segment is copied. The
+    // result is RT_OK if this bookie is in no open segment of it, or has all its entries before one
+    // that all other replicas lack.
     bool catches_up;
-    // RT_OK: the bookie has all its entries of the range, or the ledger no longer exists.
-    // RT_EAGAIN: other replicas may still get missing entries. RT_ENOTFOUND: some entries are on
-    // no bookie; the others were copied. Any other error: try again later.
+    // Called with RT_OK if the bookie has all its entries of the range, or the ledger no longer
+    // exists; RT_EAGAIN if other replicas may still get missing entries; RT_ENOTFOUND if some
+    // entries are on no bookie (the others were copied). After any other error, retry later.
     void (*done)(struct bookie_repair_request *repair_request, rt_err err);
     uint64_t entries, bytes;  // copied
     // With RT_ENOTFOUND: the first and the last entry that is on no bookie, and whether the ledger

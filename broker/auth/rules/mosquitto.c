@@ -16,7 +16,8 @@ rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, struct r
     return RT_OK;
 }
 
-// The values have no wildcards, so the pattern is compared without being expanded.
+// Matches a name against a pattern without expanding it, since the user name and client id to
+// substitute have no wildcards.
 static bool pattern_matches(struct rt_bytes pattern, struct rt_bytes user,
                             const struct broker_question *question) {
     struct rt_bytes name = question->name;
@@ -42,7 +43,8 @@ static bool pattern_matches(struct rt_bytes pattern, struct rt_bytes user,
     return !name.size;
 }
 
-// No pattern allows anything to a client with a wildcard in its name or id, and each denial holds.
+// Returns whether the line matches the requested name. For a client with a wildcard in its user
+// name or id, every denying pattern matches and no allowing one does.
 static bool line_matches(const struct broker_mosquitto_line *line, bool is_pattern,
                          const struct broker_subject *subject,
                          const struct broker_question *question) {
@@ -68,7 +70,8 @@ static bool line_applies(const struct broker_mosquitto_line *line, bool is_patte
            line_matches(line, is_pattern, subject, question);
 }
 
-// A denial replaces the ruling so far, and a permission only one that has no rule.
+// Applies the lines to `ruling`. A denial always replaces it; a permission does so only if it has
+// no rule yet.
 static void lines_ask(const struct broker_rules *rules, const struct broker_subject *subject,
                       const struct broker_question *question, struct broker_ruling *ruling) {
     if (!rules) return;

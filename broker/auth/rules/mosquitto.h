@@ -4,10 +4,10 @@
 
 #include "broker/auth/rules/ruling.h"
 
-// RT_EINVAL: `why` is for the client.
+// Validates the line. Fails with RT_EINVAL, and `why` is for the client.
 rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, struct rt_why *why);
 
-// For questions with BROKER_ON_MQTT.
+// Evaluates Mosquitto's rules for a request with BROKER_ON_MQTT.
 struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,
                                           const struct broker_question *question);
 

@@ -1,4 +1,5 @@
-// The ACL that opens a topic with unknown origins (broker/auth/origins.h). Defined in ruling.c.
+// The ACL that permits reading a topic with unknown origins (broker/auth/origins.h). Defined in
+// ruling.c.
 #ifndef GEMINGA_BROKER_AUTH_RULES_NAMED_READER_H
 #define GEMINGA_BROKER_AUTH_RULES_NAMED_READER_H
 

@@ -1,4 +1,4 @@
-// What rules are asked: an operation on a resource of one namespace. Pure.
+// The request that rules decide on: an operation on a resource of one namespace. Pure.
 #ifndef GEMINGA_BROKER_AUTH_RULES_QUESTION_H
 #define GEMINGA_BROKER_AUTH_RULES_QUESTION_H
 
@@ -19,7 +19,8 @@ enum broker_resource {
     BROKER_ON_EXCHANGE,
     BROKER_ON_ROUTING_KEY,  // of a topic exchange
 
-    // With BROKER_OP_WRITE and _READ a topic name, with _SUBSCRIBE a filter, with _CONNECT nothing.
+    // The name is a topic name for BROKER_OP_WRITE and _READ, a filter for _SUBSCRIBE, and unused
+    // for _CONNECT.
     BROKER_ON_MQTT,
     BROKER_RESOURCES
 };
@@ -50,20 +51,21 @@ enum broker_operation {
     BROKER_OPERATIONS
 };
 
-// Zeroed, it asks for the action and the topic of its access. A question about a topic takes the
-// topic from the access, too; without one it is about all topics of the namespace, or about any one
-// (`accepts_any_topic`).
+// When zeroed, it stands for the action and the topic of its access request. A request about a
+// topic also takes the topic from there; without a topic it is about all topics of the namespace,
+// or about any one (`accepts_any_topic`).
 struct broker_question {
     enum broker_resource resource;
     enum broker_operation operation;
-    // Of the group, transactional id, queue or exchange (also for a routing key); the MQTT name.
+    // The name of the group, transactional id, queue or exchange (also for a routing key), or the
+    // MQTT name.
     struct rt_bytes name;
     struct rt_bytes key;  // the routing key
-    // MQTT's client id, for %c; of a routing key the vhost, for {vhost}; of a group see
+    // For MQTT the client id, for %c. For a routing key the vhost, for {vhost}. For a group see
     // broker/auth/owners.h.
     struct rt_bytes client;
     // An ACL that allows this operation on the cluster permits the access, whatever the ACLs of the
-    // resource say. With BROKER_ON_DEFAULT, Create and Delete ask so by themselves.
+    // resource say. With BROKER_ON_DEFAULT, this is implied for Create and Delete.
     enum broker_operation or_cluster;
 };
 

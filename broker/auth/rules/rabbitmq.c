@@ -17,8 +17,8 @@ enum { NAME_SIZE_MAX = 255 };
 enum { CONFIGURE, WRITE, READ, RIGHTS };
 
 struct broker_rabbitmq_expressions {
-    // NULL: the expression is ".*", or has {vhost} and so is compiled for each question.
-    // Neighbours with the same expression share one.
+    // NULL if the expression is ".*", or contains {vhost} and so is compiled for each request.
+    // Adjacent rights with the same expression share one pattern.
     struct rt_pattern *searches[RIGHTS];
 };
 
@@ -40,7 +40,7 @@ static bool depends_on_vhost(const struct broker_rabbitmq_permission *permission
 
 // COMPILING
 
-// If `*rest` begins with the variable, takes it and appends what matches only the value.
+// If `*rest` begins with the variable, consumes it and appends `value`, escaped to match literally.
 static bool variable_take(struct rt_bytes *rest, const char *variable, struct rt_bytes value,
                           struct rt_buf *out) {
     if (!rt_bytes_starts_with(*rest, rt_bytes_of(variable))) return false;
@@ -116,7 +116,7 @@ void broker_rabbitmq_free(struct broker_rabbitmq_permission *permission) {
 
 // ASKING
 
-// With `exchange` the topic permission for that exchange, and otherwise the vhost's permission.
+// Finds the topic permission for `exchange` or, if that is NULL, the vhost's permission.
 static struct broker_ruling permission_find(const struct broker_subject *subject,
                                             const struct rt_bytes *exchange) {
     const struct broker_rules *const all[] = {subject->own, subject->anonymous};

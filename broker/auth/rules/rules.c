@@ -171,7 +171,7 @@ struct reading {
     struct rt_why *why;
 };
 
-// `fallback` NULL: the member is required.
+// Reads a text member. It is required if `fallback` is NULL.
 static struct rt_bytes text_read(struct reading *r, const char *key, const char *fallback) {
     const json_t *value = json_object_get(r->item, key);
     r->taken += value != NULL;
@@ -327,7 +327,8 @@ static bool is_same_rule(const struct broker_rule *a, const struct broker_rule *
            rt_bytes_equal(a->acl.name, b->acl.name) && rt_bytes_equal(a->acl.host, b->acl.host);
 }
 
-// Returns the size of `items` if it lacks the rule. Only items with its name are read whole.
+// Returns the rule's index in `items`, or their count if it is absent. Only items with the rule's
+// name are parsed in full.
 static size_t rule_find(const json_t *items, const struct broker_rule *rule) {
     static const char *const keys[BROKER_RULE_KINDS] = {"name", "exchange", "topic"};
     struct broker_rule other = *rule;

@@ -87,19 +87,20 @@ struct broker_rules {
     bool denies_topics;    // it has an ACL that denies something on a topic
 };
 
-// RT_EINVAL, RT_ETOOBIG: `why` is for the client. The result lies in `arena`.
+// Parses a principal's rules into `arena`. Fails with RT_EINVAL or RT_ETOOBIG, and `why` is for the
+// client.
 rt_err broker_rules_parse(struct rt_bytes principal, const json_t *value, struct rt_arena *arena,
                           struct broker_rules **rules, struct rt_why *why);
 void broker_rules_release(struct broker_rules *rules);  // before the arena ends
 
-// The checks of the parser for one rule.
+// Validates one rule as the parser does.
 rt_err broker_rule_check(struct rt_bytes principal, const struct broker_rule *rule,
                          struct rt_why *why);
 json_t *broker_rule_json(const struct broker_rule *rule);  // of a checked rule
 
-// These two change the JSON object of a principal, and return whether it has changed. Adding a rule
-// that is there changes nothing. RabbitMQ's permission replaces the one for the vhost, or for that
-// exchange, and only this is compared for its removal. Without rules the object becomes empty.
+// These two change the JSON object of a principal, and return whether it has changed. Adding an
+// existing rule changes nothing. A RabbitMQ permission replaces the one for the vhost, or for the
+// same exchange, and a removal compares only this scope. Without rules the object becomes empty.
 bool broker_rules_add(json_t *value, const struct broker_rule *rule);
 bool broker_rules_remove(json_t *value, const struct broker_rule *rule);
 

@@ -10,13 +10,13 @@
 #include "broker/records/partitions.h"
 #include "runtime/text/suffix.h"
 
-// One question to Kafka's ACLs.
+// One query against Kafka's ACLs.
 struct query {
     const struct broker_subject *subject;
     enum broker_resource resource;
     enum broker_operation operation;  // BROKER_OP_ALL: only an ACL of All matches
     struct rt_bytes name;
-    // Further tests of an ACL's name take the place of the comparison with `name`.
+    // If set, tests an ACL's name in place of the comparison with `name`.
     bool (*name_matches)(const struct broker_acl *acl, const struct query *query);
 };
 
@@ -36,7 +36,8 @@ static bool names_any(const struct broker_acl *acl, const struct query *query) {
     return true;
 }
 
-// A Deny on a topic holds however the two names are spelled (broker/names/kafka.h).
+// Returns whether the ACL covers `name`. A Deny on a topic applies however the two names are
+// spelled (broker/names/kafka.h).
 static bool acl_names(const struct broker_acl *acl, struct rt_bytes name) {
     if (acl->denies && acl->resource == BROKER_ON_TOPIC &&
         (acl->is_prefixed || name.size == acl->name.size) &&
@@ -65,7 +66,7 @@ static bool host_matches(const struct broker_acl *acl, const struct broker_subje
     return memcmp(&acl->address, &subject->host, sizeof(acl->address)) == 0;
 }
 
-// Returns the first matching ACL that denies, or that allows.
+// Returns the first matching Deny ACL if `denies` is set, otherwise the first matching Allow.
 static struct broker_ruling acl_find(const struct query *query, bool denies) {
     const struct broker_subject *subject = query->subject;
     const struct broker_rules *const all[] = {subject->own, subject->anonymous, subject->everybody};
@@ -102,7 +103,8 @@ bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source) {
                           (rt_bytes_ends_with(rest, "-DLQ") || rt_bytes_ends_with(rest, "-RETRY")));
 }
 
-// The copies of MQTT's sessions have messages of any topic.
+// Returns whether the ACL names the topic or, for Read, a source of its messages. The topic of
+// MQTT's sessions holds copies from any topic.
 static bool names_origin(const struct broker_acl *acl, const struct query *query) {
     if (acl_names(acl, query->name)) return true;
     return query->operation == BROKER_OP_READ &&
@@ -116,7 +118,8 @@ static struct broker_ruling topic_denial(struct query query, struct rt_bytes nam
     return acl_find(&query, true);
 }
 
-// An Allow has the topic's own name, or exactly the one that Kafka's clients use.
+// Finds an Allow for the topic. It must match the topic's own name, or exactly the name that
+// Kafka's clients use.
 static struct broker_ruling topic_allowance(struct query query) {
     struct rt_arena arena = {0};
     struct broker_ruling ruling = acl_find(&query, false);
@@ -138,8 +141,8 @@ bool broker_rules_name_reader(const struct broker_subject *subject,
     return topic_allowance(query).rule != NULL;
 }
 
-// An ACL names the partitioned topic. Half messages belong to the producers of their target, as
-// with grants, and are closed to a role that may not read the target.
+// Evaluates the ACLs for a topic, by the name of its partitioned topic. Half messages belong to the
+// producers of their target, as with grants, and are denied to a role that may not read the target.
 static struct broker_ruling topic_ask(struct query query, const struct broker_name *topic) {
     query.name = broker_name_base_local(topic);
     struct broker_ruling ruling = topic_denial(query, query.name);
@@ -156,7 +159,8 @@ static bool covers_name(const struct broker_acl *denial, const struct query *que
     return denial->is_prefixed && acl_names(denial, query->name);
 }
 
-// Whether some name of an Allow is left over by the denials: Kafka's authorizeByResourceType.
+// Returns whether an Allow covers some name that no Deny covers, as in Kafka's
+// authorizeByResourceType.
 static bool names_undenied(const struct broker_acl *acl, const struct query *query) {
     struct query denials = *query;
     denials.name = acl->name;
@@ -164,7 +168,8 @@ static bool names_undenied(const struct broker_acl *acl, const struct query *que
     return names_all(acl, query) || !acl_find(&denials, true).rule;
 }
 
-// One denied topic closes a call that reads or changes all topics. Lists leave that topic out.
+// Evaluates the ACLs for a whole namespace. One denied topic denies a call that reads or changes
+// all topics. Listings leave that topic out instead.
 static struct broker_ruling namespace_ask(struct query query, bool accepts_any_topic) {
     if (query.operation == BROKER_OP_ALL) return (struct broker_ruling){0};
     const bool needs_all = !accepts_any_topic && query.operation != BROKER_OP_DESCRIBE;
@@ -194,7 +199,7 @@ static struct broker_ruling topics_ask(const struct broker_subject *subject,
     const struct broker_ruling ruling = request->topic
                                             ? topic_ask(query, request->topic)
                                             : namespace_ask(query, request->accepts_any_topic);
-    // All stands for Kafka's operations, and not for the rest of the admin API.
+    // An Allow of All covers only Kafka's operations, not the rest of the admin API.
     bool is_beyond = query.operation == BROKER_OP_ALL && ruling.verdict == BROKER_RULES_ALLOW;
     return is_beyond ? (struct broker_ruling){0} : ruling;
 }
@@ -221,7 +226,8 @@ static struct broker_ruling kafka_ask(const struct broker_subject *subject,
     return acls_ask(&query);
 }
 
-// No ACL reaches the broker's cursors, or into system topics, whose policies may hold credentials.
+// Returns whether the request is for the broker's own cursors or the content of a system topic,
+// whose policies may hold credentials. No ACL allows these.
 static bool is_internal(const struct broker_access_request *request) {
     const enum broker_operation asked = request->question.operation;
     if (!request->topic || !broker_name_is_system(request->topic))

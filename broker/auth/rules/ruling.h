@@ -1,5 +1,5 @@
-// What the rules of a namespace say to one role. Pure. broker/auth/decision.h combines that with
-// superusers and grants.
+// Evaluates the rules of a namespace for one role. Pure. broker/auth/decision.h combines the result
+// with superusers and grants.
 #ifndef GEMINGA_BROKER_AUTH_RULES_RULING_H
 #define GEMINGA_BROKER_AUTH_RULES_RULING_H
 
@@ -9,8 +9,8 @@
 enum broker_verdict {
     BROKER_RULES_SILENT,  // no rule matches, and the grants decide
     BROKER_RULES_ALLOW,
-    // The role's own rules of RabbitMQ or Mosquitto take the place of its grants, and none allows
-    // it. Administrators of the tenant are not affected.
+    // The role has its own RabbitMQ or Mosquitto rules, which replace its grants, and none of them
+    // allows the request. Administrators of the tenant are not affected.
     BROKER_RULES_OMIT,
     BROKER_RULES_DENY,
     BROKER_RULES_UNKNOWN  // the rules are not loaded, or unreadable: the client tries again
@@ -31,11 +31,13 @@ struct broker_subject {
     const struct broker_rules *own, *anonymous, *everybody;
 };
 
-// Also for the questions of RabbitMQ and Mosquitto a Deny of Kafka holds on `request->topic`.
+// Evaluates the rules for a request. A Kafka Deny on `request->topic` also applies to RabbitMQ and
+// Mosquitto requests.
 struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
                                       const struct broker_access_request *request);
-// Whether a Deny of Read on the topic `source` holds for `name` by that name alone: it is the same
-// topic, or that of its dead letters, retries or unsent messages. Both are local names.
+// Returns whether a Deny of Read on the topic `source` applies to `name` by that name alone: it is
+// the same topic, or the topic of its dead letters, retries or unsent messages. Both are local
+// names.
 bool broker_rules_name_copy(struct rt_bytes name, struct rt_bytes source);
 
 #endif

@@ -103,7 +103,8 @@ static int entry_compare(const void *a, const void *b) {
     return rt_bytes_compare(x->entry.key, y->entry.key);
 }
 
-// A key in another bucket could not be found, and so would count as absent.
+// Returns whether all keys belong in this bucket. A key in the wrong bucket could not be found, and
+// so would count as absent.
 static bool keys_belong(enum broker_table_kind kind, unsigned number, json_t *object) {
     for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
         struct rt_bytes key = rt_bytes_of(json_object_iter_key(at));

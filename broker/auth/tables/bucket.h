@@ -59,7 +59,7 @@ struct bucket *bucket_parse(enum broker_table_kind kind, unsigned number,
                             json_t *formers);
 void bucket_free(struct bucket *bucket);  // accepts NULL
 
-// The memory of an entry; 0 without a text.
+// Returns the memory that an entry takes, or 0 if it has no text.
 static inline size_t bucket_entry_bytes(struct rt_bytes key, size_t text_size,
                                         size_t parsed_bytes) {
     return text_size ? sizeof(struct bucket_entry) + key.size + text_size + parsed_bytes : 0;

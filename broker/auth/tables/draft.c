@@ -1,5 +1,5 @@
-// Collects changes in a draft of the next copy, and hands it from loop to loop. The first loop is
-// the last to get it, and then frees what no loop uses any more.
+// Collects changes in a draft of the next copy of the tables, and hands it from loop to loop. The
+// first loop gets it last, and then frees what no loop uses any more.
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -142,7 +142,8 @@ static void watches_tell(struct tables_loop *own, enum broker_table_kind kind,
     }
 }
 
-// Tells of the entries of `bucket` that `other` lacks, or with `or_differs` has with another value.
+// Notifies the watches of each entry of `bucket` that `other` lacks or, with `or_differs`, has with
+// another value.
 static void entries_tell(struct tables_loop *own, const struct broker_table *table,
                          const struct bucket *bucket, const struct bucket *other, bool or_differs) {
     for (size_t i = 0; bucket && i < bucket->count; i++) {
@@ -157,7 +158,7 @@ static const struct bucket *bucket_at(const struct broker_table *table, unsigned
     return table ? table->buckets[number] : NULL;
 }
 
-// One of the two may be NULL.
+// Notifies the watches of the differences between two versions of a table. One of them may be NULL.
 static void table_tell(struct tables_loop *own, const struct broker_table *old,
                        const struct broker_table *new) {
     const struct broker_table *table = new ? new : old;

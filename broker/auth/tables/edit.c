@@ -21,12 +21,12 @@ enum {
     MERGED_BYTES_MAX = 2 << 20
 };
 
-// An item, in the order of buckets and keys.
+// The position of an item, for sorting by bucket and key.
 struct place {
     unsigned bucket;
     struct rt_bytes key;
     size_t item;
-    // The others belong to the first place of a key.
+    // The following members are used only in the first place of each key.
     char *written;        // its value in a write that has had a conflict; "": none
     bool deletes_former;  // the record below TABLES_FORMER_USERS_PATH is outdated
 };
@@ -72,7 +72,8 @@ struct table_editor {
 
 // ENDING
 
-// An edit without items waits for no other one.
+// Returns whether two edits must run one after the other: they belong to one tenant, and both have
+// items.
 static bool take_turns(const struct table_editor *a, const struct table_editor *b) {
     return a->batch_count && b->batch_count &&
            rt_bytes_equal(broker_tenant_of(a->edit->space), broker_tenant_of(b->edit->space));
@@ -137,7 +138,7 @@ static size_t stored_size(struct rt_bytes key, size_t text_size) {
     return text_size ? key.size + text_size + sizeof("\"\":") : 0;
 }
 
-// Gives the memory that the parsed value takes.
+// Validates a value, and sets `bytes` to the memory that its parsed form takes.
 static rt_err value_check(const struct table_editor *self, struct rt_bytes key, const json_t *value,
                           size_t *bytes, struct rt_why *why) {
     const struct broker_table_form *form = self->tables->forms[self->edit->kind];
@@ -157,7 +158,7 @@ static rt_err value_check(const struct table_editor *self, struct rt_bytes key, 
 
 enum { FREE_ORIGINS_BYTES = 4096 };
 
-// `taken` is the memory of the new value.
+// Checks the new value against the size and memory limits. `taken` is the memory that it needs.
 static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t text_size,
                          size_t taken, struct rt_why *why) {
     struct table_editor *self = merging->editor;
@@ -166,7 +167,8 @@ static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t te
     if (new > old &&
         (text_size > BROKER_TABLE_VALUE_BYTES_MAX || merging->size + new - old > BUCKET_BYTES_MAX))
         return rt_why_set(why, RT_ETOOBIG, "The entry or its record would be too large");
-    // Dead letters and replicators wait for their origins, and a topic has only one such entry.
+    // Small origin entries are exempt from the memory limit: dead letters and replicators wait for
+    // them, and a topic has only one.
     if (self->edit->kind == BROKER_TABLE_ORIGINS && text_size <= FREE_ORIGINS_BYTES) growth = 0;
     if (growth > self->room)
         return rt_why_set(why, RT_ETOOBIG, "%s",
@@ -219,8 +221,8 @@ static void item_apply(struct merging *merging, const struct place *place) {
     merging->text = text;
 }
 
-// A write whose reply was lost looks like a conflict if another one has followed it. Its results
-// stay then.
+// Applies the items of one key. A write whose reply was lost looks like a conflict if another write
+// has followed it. If the key already has the written value, the items keep their results.
 static void key_apply(struct merging *merging, struct place *places, size_t count) {
     struct table_editor *self = merging->editor;
     const struct bucket_entry *known = bucket_find(merging->bucket, places->key);
@@ -244,7 +246,8 @@ static void key_apply(struct merging *merging, struct place *places, size_t coun
     if (new.size && !stays_former) bucket_print_entry(places->key, new, &merging->record);
 }
 
-// Prints the entries in front of `key`, or all that are left, and skips that of `key`.
+// Prints the entries before `key`, or all that are left if it is NULL, and skips the entry of
+// `key`.
 static void entries_keep(struct merging *merging, size_t *at, const struct rt_bytes *key) {
     for (; merging->bucket && *at < merging->bucket->count; ++*at) {
         const struct bucket_entry *kept = &merging->bucket->entries[*at];
@@ -285,7 +288,8 @@ static void worker_end(struct worker *worker, rt_err err) {
     rt_timer_after(&self->step, 0);
 }
 
-// The record of 0.3 is deleted last, so that the user exists at every moment.
+// Deletes the next user record of release 0.3. This comes last, so that the user exists at every
+// moment.
 static void former_delete_next(struct meta_record_op *op, rt_err err) {
     struct worker *worker = rt_container_of(op, struct worker, op);
     struct table_editor *self = worker->editor;
@@ -466,8 +470,9 @@ static void editor_begin(struct table_editor *self) {
     if (!bucket_kind_has_spaces(self->edit->kind)) return attempt_start(self);
     self->space_path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
-    // An edit without items only waits for the copy, which frozen policies do not forbid. Nor do
-    // they forbid new groups or dead letters.
+    // Skips the check for frozen policies if the edit has no items, and so only waits for the copy
+    // of the tables, or if it stores owners or origins: frozen policies do not forbid new groups or
+    // dead letters.
     if (!self->batch_count || self->edit->kind == BROKER_TABLE_OWNERS ||
         self->edit->kind == BROKER_TABLE_ORIGINS)
         return on_flag(&self->op, RT_ENOTFOUND);

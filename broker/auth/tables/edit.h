@@ -38,27 +38,27 @@ struct broker_table_edit {
     // be removed. It may be called for an item again, with a newer value.
     rt_err (*merge)(struct broker_table_edit *edit, size_t item, json_t **value,
                     struct rt_why *why);
-    // Called once, in a later turn. RT_OK: all loops see the changes. After an error some may have
-    // been made. RT_ENOTFOUND: the namespace does not exist. RT_EREADONLY: policies are frozen.
-    // RT_ECORRUPT: a record is damaged. RT_EAGAIN: too many conflicts. RT_ETIMEDOUT: the metadata
-    // service is away. RT_ECANCELED.
+    // Called once, in a later turn. With RT_OK all loops see the changes; after an error some may
+    // have been made. Fails with RT_ENOTFOUND if the namespace does not exist, RT_EREADONLY if
+    // policies are frozen, RT_ECORRUPT if a record is damaged, RT_EAGAIN after too many conflicts,
+    // RT_ETIMEDOUT if the metadata service is unreachable, or RT_ECANCELED.
     void (*done)(struct broker_table_edit *edit, rt_err err);
-    // `merge` may set this to the key of an entry that its decision relies on; one for a bucket.
-    // The bucket is then written only if that of this entry is unchanged, too.
+    // `merge` may set this to the key of an entry that its decision relies on, at most one for each
+    // bucket. The bucket is then written only if that entry's bucket is unchanged, too.
     struct rt_bytes relied_on;
     struct table_editor *editor;  // private; NULL: the edit is not under way
 };
 void broker_table_edit_start(struct broker_table_edit *edit, struct broker_tables *tables);
 void broker_table_edit_cancel(struct broker_table_edit *edit);  // harmless if it is not under way
 
-// Waits until all loops see every change that was made before the call, also for the first copy
-// and while the metadata service is away.
+// Waits until all loops see every change that was made before the call. It also waits for the first
+// copy, and while the metadata service is unreachable.
 struct broker_tables_sync {
     void (*done)(struct broker_tables_sync *sync);  // in a later turn; not after the stop
     struct rt_list link;                            // private; zeroed at first
 };
 void broker_tables_sync(struct broker_tables *tables, struct broker_tables_sync *sync);
-// Returns whether it was waiting. `done` is not called.
+// Cancels the sync without calling `done`. Returns whether it was waiting.
 bool broker_tables_sync_cancel(struct broker_tables_sync *sync);
 
 #endif

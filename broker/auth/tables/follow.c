@@ -26,7 +26,8 @@ static void node_read(struct tables_follower *self, struct node *node) {
     }
 }
 
-// A watch of a session that is ending cannot be cancelled, and is still called.
+// Finishes the stop once no watch is registered. A watch of a session that is ending cannot be
+// cancelled, and is still called.
 static void stop_continue(struct tables_follower *self) {
     const struct rt_list *registrations = &self->watch.registrations;
     struct node *node, *next;
@@ -129,7 +130,8 @@ static void on_sweep(struct rt_timer *timer) {
     }
 }
 
-// Reading a top syncs with the leader, and the events of earlier changes precede that reply.
+// Rereads the two top nodes. Such a read syncs with the leader, and the events of earlier changes
+// arrive before its reply.
 void broker_tables_sync(struct broker_tables *tables, struct broker_tables_sync *sync) {
     rt_list_push_back(&tables->follower->syncs, &sync->link);
     follower_mark(tables->follower, tables->follower->root);

@@ -27,7 +27,8 @@ struct node {
     unsigned level;
     bool has_failed;  // the last read has, which was logged
     bool is_behind;   // It is the root or a bucket of ends, and that failure can pass.
-    // Of the root and of folders. `id` is "" if the namespace does not exist or is not known.
+    // Set only for the root and for folders. `id` is "" if the namespace does not exist or is not
+    // known.
     struct rt_buf space;
     char id[BROKER_NAMESPACE_ID_SIZE];
     bool is_listed;     // with this id
@@ -77,7 +78,7 @@ struct tables_follower {
 
 // readings.c
 struct node *follower_find(const struct tables_follower *self, struct rt_bytes path);
-// A node that is known becomes due only with `rereads`.
+// Adds a node to be read. A node that is already known is read again only if `rereads` is set.
 struct node *follower_add(struct tables_follower *self, enum node_type type, struct rt_bytes path,
                           bool rereads);
 void follower_mark(struct tables_follower *self, struct node *node);  // as due; accepts NULL

@@ -10,8 +10,8 @@ enum { BROKER_SPACE_TABLE_BUCKETS = 256 };  // of a namespace's table
 
 // Returns the number of the bucket that `key` would be in. It is the same in all clusters.
 unsigned broker_table_bucket_of(enum broker_table_kind kind, struct rt_bytes key);
-// Gives an entry of a bucket. RT_ENOTFOUND: it has no more. RT_ECORRUPT: it or the entry is
-// damaged. `table` may be NULL.
+// Finds the entry with this number in a bucket. Fails with RT_ENOTFOUND if the bucket has no more,
+// and RT_ECORRUPT if it or the entry is damaged. `table` may be NULL.
 rt_err broker_table_neighbour(const struct broker_table *table, unsigned bucket, size_t number,
                               const struct broker_entry **entry);
 

@@ -13,8 +13,8 @@
 #include "runtime/backoff.h"
 
 enum {
-    // Buckets of an ended namespace are deleted when they have been seen for so long. A copy of a
-    // shared configuration store may lack a new namespace for a moment.
+    // Buckets of an ended namespace are deleted after they have been seen for this long, because a
+    // copy of a shared configuration store may lack a new namespace for a moment.
     SWEEP_AFTER_S = 600
 };
 
@@ -95,12 +95,13 @@ static bool reading_is_over(struct reading *reading) {
     return true;
 }
 
-// After other errors the last state holds.
+// Returns whether the error makes the record count as unreadable. After other errors the last known
+// state stays in use.
 static bool is_unreadable(rt_err err) {
     return err == RT_ECORRUPT || err == RT_EACCESS || err == RT_ETOOBIG;
 }
 
-// Returns whether `err` leaves open what the record has.
+// Logs a new failure. Returns whether `err` leaves the record's content unknown.
 static bool failure_note(struct reading *reading, rt_err err) {
     struct tables_follower *self = reading->follower;
     bool has_failed = err && err != RT_ENOTFOUND;
@@ -229,7 +230,8 @@ static void former_set(struct tables_follower *self, struct rt_bytes name, json_
     rt_buf_fini(&path);
 }
 
-// Returns null, which is a damaged entry, if the record is not valid. NULL: it has no user.
+// Parses a user record of release 0.3. Returns JSON null, which is a damaged entry, if the record
+// is invalid, and NULL if it has no user.
 static json_t *former_parse(struct rt_bytes data) {
     struct rt_why why = {{0}};
     json_t *record = NULL;
@@ -261,14 +263,16 @@ bool tables_has_former(const struct broker_tables *tables, struct rt_bytes name)
 
 // DELETING THE BUCKETS OF ENDED NAMESPACES. A failure is repeated with the next sweep.
 
-// Records of unknown kinds in a living namespace belong to a later release.
+// Returns whether the record lacks the id of the current namespace. A record of an unknown kind
+// with that id is not stale: it belongs to a later release.
 static bool is_stale(const struct node *folder, struct rt_bytes name) {
     struct rt_bytes id = rt_bytes_of(folder->id);
     return !id.size || name.size <= id.size || name.data[name.size - id.size - 1] != '.' ||
            !rt_bytes_equal(rt_bytes_skip(name, name.size - id.size), id);
 }
 
-// When a broker of this cluster has last deleted a namespace of this name. 0: that is not known.
+// Returns when a broker of this cluster last deleted a namespace of this name, or 0 if that is not
+// known.
 static uint64_t end_ms_of(const struct reading *reading) {
     const struct broker_table *ends =
         tables_lookup(tables_latest(reading->follower->tables), BROKER_TABLE_ENDS, RT_BYTES("", 0));
@@ -282,8 +286,9 @@ static uint64_t end_ms_of(const struct reading *reading) {
     return ms > 0 ? (uint64_t)ms : 0;
 }
 
-// A namespace's record may be missing or have another id only until it is restored. So a bucket is
-// deleted only after a deletion that followed the creation time with which its id begins.
+// Returns whether the bucket's namespace was deleted after the creation time with which the
+// bucket's id begins. Only then is the bucket deleted, because a namespace record that is missing
+// or has another id may yet be restored.
 static bool has_ended(const struct node *folder, struct rt_bytes name, uint64_t end_ms) {
     const uint8_t *dot = memrchr(name.data, '.', name.size);
     char id[BROKER_NAMESPACE_ID_SIZE];
@@ -394,7 +399,7 @@ static void folders_add(struct reading *reading) {
     }
 }
 
-// THE TWO TOPS, which need not exist
+// THE TWO TOPS: the root and the parent of the users of 0.3. These nodes need not exist.
 
 static void top_end(struct reading *reading, rt_err err) {
     failure_note(reading, err);

@@ -1,4 +1,4 @@
-// Reads the copy that the calling loop has.
+// Reads the calling loop's copy of the tables.
 #include <stdio.h>
 #include <string.h>
 
@@ -133,8 +133,9 @@ void broker_tables_unwatch(struct broker_tables_watch *watch) {
     if (watch->link.next) rt_list_remove(&watch->link);
 }
 
-// NAMESPACES. The member outlasts a copy of the record to another metadata service, and the time
-// outlasts Apache's brokers, which drop members that they do not know.
+// NAMESPACES. The id is a member of the record, which survives a copy to another metadata service,
+// or else the creation time, which survives Apache's brokers dropping members that they do not
+// know.
 
 void broker_namespace_id(const struct meta_record_op *read, const json_t *record,
                          char id[BROKER_NAMESPACE_ID_SIZE]) {

@@ -50,17 +50,17 @@ struct broker_entry {
     const void *value;     // the result of the form's `parse`; NULL if the kind has no form
 };
 
-// `space` is "tenant/namespace", or empty for a table of the cluster. `table` is NULL if there are
-// no entries. RT_EUNREACHABLE: the first copy is not complete, so nothing is known.
+// Finds a table. `space` is "tenant/namespace", or empty for a table of the cluster. `table` is
+// NULL if there are no entries. Fails with RT_EUNREACHABLE until the first copy is complete.
 rt_err broker_tables_get(const struct broker_tables *tables, enum broker_table_kind kind,
                          struct rt_bytes space, const struct broker_table **table);
-// `table` may be NULL in the next three functions.
-// RT_ENOTFOUND: there is no such entry. RT_ECORRUPT: its bucket is damaged, so nothing is known.
+// `table` may be NULL in the next three functions. Fails with RT_ENOTFOUND if there is no such
+// entry, and with RT_ECORRUPT if its bucket is damaged, so that nothing is known.
 rt_err broker_table_find(const struct broker_table *table, struct rt_bytes key,
                          const struct broker_entry **entry);
-// Gives the entry that follows the key `after`, which need not exist; empty: the first. The order
-// is that of the buckets, and the same on all brokers. RT_ENOTFOUND: the table ends. RT_ECORRUPT:
-// a damaged bucket follows.
+// Finds the entry after the key `after`, which need not exist, or the first entry if `after` is
+// empty. The order is that of the buckets, and the same on all brokers. Fails with RT_ENOTFOUND at
+// the end of the table, and RT_ECORRUPT if a damaged bucket follows.
 rt_err broker_table_next(const struct broker_table *table, struct rt_bytes after,
                          const struct broker_entry **entry);
 size_t broker_table_count(const struct broker_table *table);
@@ -68,16 +68,16 @@ size_t broker_table_count(const struct broker_table *table);
 rt_err broker_tables_find(const struct broker_tables *tables, enum broker_table_kind kind,
                           struct rt_bytes space, struct rt_bytes key,
                           const struct broker_entry **entry);
-// Gives the namespace of the table with this number, in the order of the names. The table may
-// have lost all its entries. Empty: there are no more.
+// Returns the namespace of the table with this number, in the order of the names, or an empty text
+// if there are no more. The table may have lost all its entries.
 struct rt_bytes broker_tables_space(const struct broker_tables *tables, enum broker_table_kind kind,
                                     size_t number);
 
-// The address of a number of the calling loop, which grows with each change of any table. It is 0
-// until the first copy is complete. While it stays the same, tables and entries stay valid.
+// Returns a pointer to the calling loop's counter of changes to any table. It is 0 until the first
+// copy is complete. While it stays the same, tables and entries stay valid.
 const uint64_t *broker_tables_generation(const struct broker_tables *tables);
-// Random bytes that all brokers of the cluster share and never show. Empty: they are not known
-// yet, or the tables were started without `needs_secret`.
+// Returns random bytes that all brokers of the cluster share and never show. They are empty if not
+// known yet, or if the tables were started without `needs_secret`.
 struct rt_bytes broker_tables_secret(const struct broker_tables *tables);
 
 // WATCHING
@@ -104,12 +104,13 @@ void broker_tables_start(struct broker_tables *tables, struct meta_records *reco
                          bool needs_secret);
 // For a server without a metadata service, and for tests: the copy is complete and empty.
 void broker_tables_start_empty(struct broker_tables *tables);
-// Follows when no edit is under way. The tables stay readable.
+// Call this when no edit is in progress. The tables stay readable.
 void broker_tables_stop(struct broker_tables *tables, struct rt_task *stopped);
 void broker_tables_free(struct broker_tables *tables);  // It was not started, or it has stopped.
 
-// What tells a namespace from earlier and later ones of its name: the member
-// BROKER_NAMESPACE_ID of its record, or else when the record was made. `read` has read `record`.
+// The id that distinguishes a namespace from earlier and later ones of the same name: the member
+// BROKER_NAMESPACE_ID of its record, or else the record's creation time. `read` is the operation
+// that read `record`.
 #define BROKER_NAMESPACE_ID "geminga_id"
 enum { BROKER_NAMESPACE_ID_SIZE = 40 };
 void broker_namespace_id(const struct meta_record_op *read, const json_t *record,

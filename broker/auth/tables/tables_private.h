@@ -55,7 +55,7 @@ struct broker_tables {
 // tables.c. `copy` may be NULL. Also finds a table without entries.
 struct broker_table *tables_lookup(const struct tables_copy *copy, enum broker_table_kind kind,
                                    struct rt_bytes space);
-// Returns the index of the first table that is not in front of this one.
+// Returns the index of the first table that does not sort before this kind and namespace.
 size_t tables_search(const struct tables_copy *copy, enum broker_table_kind kind,
                      struct rt_bytes space);
 struct tables_loop *tables_own_loop(const struct broker_tables *tables);
@@ -70,7 +70,8 @@ void tables_reset(struct broker_tables *tables, struct rt_bytes space, bool is_d
 void tables_set_secret(struct broker_tables *tables, const uint8_t secret[TABLES_SECRET_SIZE]);
 // Hands the draft to all loops, and defers `published`. The first call completes the first copy.
 void tables_publish(struct broker_tables *tables, struct rt_task *published);
-// The budget that the tables of this namespace are charged to. The account has to be dropped.
+// Returns the budget that the tables of this namespace are charged to. The caller must drop
+// `account`.
 struct rt_budget *tables_budget(const struct broker_tables *tables, struct rt_bytes space,
                                 struct rt_account **account);
 

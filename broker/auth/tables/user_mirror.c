@@ -18,7 +18,7 @@ static uint64_t digest_of(const struct bucket *bucket) {
 
 // THE BROKER
 
-// A damaged bucket gets an empty record, which is damaged too.
+// Serializes a bucket. A damaged bucket is written as an empty record, which parses as damaged too.
 static void bucket_write(struct rt_writer *w, unsigned number, const struct bucket *bucket) {
     struct rt_buf record = {0};
     for (size_t i = 0; bucket && i < bucket->count; i++)
@@ -127,7 +127,7 @@ void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tab
     rt_timer_after(&self->timer, 0);
 }
 
-// If it neither asks nor pauses, it publishes.
+// If neither a request nor the timer is pending, the mirror is publishing, and stops after that.
 void broker_user_mirror_stop(struct broker_user_mirror *self, struct rt_task *stopped) {
     self->stopped = stopped;
     if (!self->tables) return rt_defer(rt_loop_current(), stopped);

@@ -16,14 +16,14 @@
 #define BROKER_USER_MIRROR_HANDLER "users.mirror"
 #define BROKER_USER_MIRROR_PATH "/admin/v2/user-mirror"
 
-// Appends the answer of a broker. RT_EINVAL: the question is malformed. RT_EUNREACHABLE: the broker
-// does not know the users.
+// Appends a broker's response. Fails with RT_EINVAL if the request is malformed, and with
+// RT_EUNREACHABLE if the broker does not know the users.
 rt_err broker_user_mirror_serve(const struct broker_tables *tables, struct rt_bytes question,
                                 struct rt_buf *answer);
 
 // The caller zeroes it and sets the two functions.
 struct broker_user_mirror {
-    // Sends the question. broker_user_mirror_answer follows once, in a later turn.
+    // Sends the request. broker_user_mirror_answer must then be called once, in a later turn.
     void (*ask)(struct broker_user_mirror *mirror, const char *question);
     void (*cancel)(struct broker_user_mirror *mirror);  // makes the answer come soon, or at once
 
@@ -36,8 +36,8 @@ struct broker_user_mirror {
 };
 // Takes the place of broker_tables_start.
 void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tables *tables);
-// RT_EACCESS: the brokers are Apache's, or refuse this server; without an earlier
-// copy there are no users then. `why` explains an error.
+// Delivers the response. RT_EACCESS means that the brokers are Apache's or refuse this server;
+// without an earlier copy there are then no users. `why` explains an error.
 void broker_user_mirror_answer(struct broker_user_mirror *self, rt_err err, const char *why,
                                struct rt_bytes answer);
 void broker_user_mirror_stop(struct broker_user_mirror *self, struct rt_task *stopped);

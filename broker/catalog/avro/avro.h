@@ -42,8 +42,8 @@ struct broker_avro_field {
     struct rt_bytes name;
     struct broker_avro_type *type;
     const json_t *json, *default_value;  // default_value: the default value; NULL: none
-    // The name by which the reader knows it: its own, or that of the reader's field with this
-    // alias.
+    // The name by which the reader knows this field: its own, or that of the reader's field with
+    // this alias.
     struct rt_bytes reads_as;
 };
 
@@ -79,7 +79,7 @@ struct broker_avro_schema {
     struct rt_arena arena;
 };
 
-// RT_EINVAL: the definition is invalid. Call broker_avro_fini in either case.
+// Fails with RT_EINVAL if the definition is invalid. Call broker_avro_fini in either case.
 rt_err broker_avro_parse(struct rt_bytes definition, struct broker_avro_schema *schema,
                          struct rt_why *why);
 void broker_avro_fini(struct broker_avro_schema *schema);
@@ -92,8 +92,8 @@ bool broker_avro_equal(const struct broker_avro_schema *a, const struct broker_a
 rt_err broker_avro_can_read(struct broker_avro_schema *reader, struct broker_avro_schema *writer,
                             struct rt_why *why);
 
-// aliases.c, for broker_avro_can_read: sets `reads_as` by the aliases of the reader.
-// RT_EUNSUPPORTED: two fields or types would have the same name.
+// aliases.c, for broker_avro_can_read: sets `reads_as` by the aliases of the reader. Fails with
+// RT_EUNSUPPORTED if two fields or types would have the same name.
 rt_err broker_avro_rename(struct broker_avro_schema *writer, struct broker_avro_schema *reader,
                           struct rt_why *why);
 struct broker_avro_field *broker_avro_field_find(const struct broker_avro_type *record,
@@ -106,16 +106,17 @@ bool broker_avro_default_is_valid(const struct broker_avro_type *type, const jso
                                   unsigned *steps);
 
 // binary.c. Decodes a value into JSON, as Java's objects are printed: members that are null are
-// left out. RT_ECORRUPT: the data does not match the schema. The caller releases `value`.
+// left out. Fails with RT_ECORRUPT if the data does not match the schema. The caller releases
+// `value`.
 rt_err broker_avro_decode(const struct broker_avro_schema *schema, struct rt_bytes data,
                           json_t **value);
-// The same for people: it keeps members that are null, has bytes in Base64, and NaN and infinity as
-// strings. Returns NULL if the data does not match, or has more values.
+// Like broker_avro_decode, for display: keeps members that are null, shows bytes in Base64, and NaN
+// and infinity as strings. Returns NULL if the data does not match, or has more than `values_max`
+// values.
 json_t *broker_avro_show(const struct broker_avro_schema *schema, struct rt_bytes data,
                          uint64_t values_max);
-// Appends the encoded value. Members that the schema does not have are left out. RT_EINVAL: a
-// member has another type than in the schema, or a type that is not supported (bytes, fixed,
-// float).
+// Appends the encoded value. Members that the schema does not have are left out. Fails with
+// RT_EINVAL if a member's type differs from the schema or is not supported (bytes, fixed, float).
 rt_err broker_avro_encode(const struct broker_avro_schema *schema, const json_t *value,
                           struct rt_buf *out);
 

@@ -8,8 +8,9 @@
 #include "runtime/text/base64.h"
 #include "runtime/text/short_float.h"
 
-// A byte has at most two values: a union, and the item that it has. Values without bytes, such as
-// null and empty records, are rare, but a short schema can ask for billions of them.
+// Limits on the number of decoded values. One byte encodes at most two: a union and its item.
+// Values without bytes, such as null and empty records, are rare, but a short schema can ask for
+// billions of them.
 enum { VALUES_MIN = 1000, VALUES_PER_BYTE = 4 };
 // A larger decimal is shown in Base64.
 enum { DECIMAL_BYTES_MAX = 32, DECIMAL_DIGITS_MAX = 80 };
@@ -55,7 +56,8 @@ static char digit_take(uint8_t *number, size_t size) {
     return (char)('0' + rest);
 }
 
-// `bytes` is the unscaled value, in two's complement. A text keeps all digits.
+// Decodes a decimal as a string, which keeps all digits. `bytes` is the unscaled value, in two's
+// complement.
 static json_t *decimal_decode(struct rt_bytes bytes, size_t scale) {
     static const uint8_t zero[DECIMAL_BYTES_MAX];
     const bool is_negative = bytes.data[0] & 0x80;
@@ -132,7 +134,7 @@ static json_t *record_decode(struct decoder *d, const struct broker_avro_type *t
     json_t *record = json_object();
     for (size_t i = 0; i < type->count && !rt_reader_failed(&d->r); i++) {
         const struct broker_avro_field *field = &type->fields[i];
-        // Each member has a copy of its name.
+        // Charges long names to the limit of values, because each member has a copy of its name.
         const uint64_t name_values = d->shows_all ? field->name.size / BROKER_AVRO_STEP_BYTES : 0;
         d->values_left -= name_values < d->values_left ? name_values : d->values_left;
         json_t *value = decode(d, field->type);

@@ -28,8 +28,8 @@ static void count_take(const json_t *object, const char *name, uint32_t *count) 
     broker_apply_32_bits(json_object_get(object, name), count);
 }
 
-// A larger number counts as the largest. If it were ignored, an idle topic that is to be kept for
-// ever would be deleted after the broker's time.
+// Caps the number at UINT32_MAX. If a larger one were ignored, an idle topic that is to be kept for
+// ever would be deleted after the broker's default time.
 void broker_apply_32_bits(const json_t *value, uint32_t *number) {
     json_int_t given = json_is_integer(value) ? json_integer_value(value) : -1;
     if (given >= 0) *number = given < UINT32_MAX ? (uint32_t)given : UINT32_MAX;
@@ -204,8 +204,8 @@ void broker_apply_ack_state_pause(const json_t *value, struct broker_settings *s
     settings->pauses_on_ack_state |= json_is_true(value);
 }
 
-// A list of one cluster replicates nothing, whatever the cluster is. broker/parts/replication reads
-// the names.
+// Turns replication on for more than one cluster, whatever their names. broker/parts/replication
+// reads the names.
 void broker_apply_clusters(const json_t *names, struct broker_settings *settings) {
     settings->replicates = json_array_size(names) > 1;
 }

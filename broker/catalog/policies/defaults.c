@@ -11,7 +11,8 @@ static json_t *dispatch_json(const struct broker_rate_limit *limit) {
                      "ratePeriodInSecond", (json_int_t)(limit->period_s ? limit->period_s : 1));
 }
 
-// Rounds up, since 0 would say that nothing is kept. Java's clients read minutes into 32 bits.
+// Converts a limit to whole units. Rounds up, since 0 would mean that nothing is kept, and caps the
+// result, since Java's clients read minutes into 32 bits.
 static json_int_t in_units(int64_t limit, int64_t unit) {
     const int64_t count = limit > 0 ? (limit - 1) / unit + 1 : limit;
     return count < INT32_MAX ? count : INT32_MAX;
@@ -31,7 +32,8 @@ static json_t *quota_json(int64_t bytes, int64_t seconds, enum broker_quota_poli
                      (json_int_t)bytes, "limitTime", (json_int_t)seconds, "policy", names[policy]);
 }
 
-// As a policy, true deletes topics with messages, which the default does not.
+// Reports deleteWhileInactive only with deletes_any_idle, because as a policy it also deletes
+// topics with messages, which the default does not.
 static json_t *inactive_json(const struct broker_settings *settings) {
     return json_pack("{s:s, s:I, s:b}", "inactiveTopicDeleteMode",
                      settings->idle_rule == BROKER_IDLE_CAUGHT_UP

@@ -6,7 +6,8 @@
 #include "broker/catalog/policies/policies.h"
 #include "broker/config/config.h"
 
-// `settings` are those of a topic without policies. NULL: the policy has no default.
+// Returns the policy's default, or NULL if it has none. `settings` are those of a topic without
+// policies.
 json_t *broker_policy_default(const struct broker_policy *policy,
                               const struct broker_settings *settings,
                               const struct broker_config *config);

@@ -10,8 +10,8 @@
 
 static void read_again(struct broker_dynamic *dynamic);
 
-// Sets one option and returns whether its value has changed. Invalid values are logged: Pulsar's
-// brokers store any value, and this one any text for a switch.
+// Sets one option and returns whether its value has changed. Invalid values are logged; they occur
+// because Pulsar's brokers store any value, and this broker any text for a boolean option.
 static bool value_apply(struct broker_config *config, const char *name, const json_t *value) {
     const struct rt_option *option = rt_config_option(&broker_options, name);
     const char *text = json_string_value(value);
@@ -32,7 +32,8 @@ static bool value_apply(struct broker_config *config, const char *name, const js
     return is_new;
 }
 
-// rt_config_get() would escape a text.
+// Returns the option's value as a JSON string. A text option is read directly, because
+// rt_config_get() would escape it.
 static json_t *value_of(const struct broker_config *config, const struct rt_option *option) {
     const void *field = (const char *)config + option->offset;
     struct rt_buf text = {0};
@@ -62,7 +63,7 @@ static json_t *wanted_of(struct broker_dynamic *dynamic, json_t *values) {
     return wanted;
 }
 
-// The result has secrets.
+// Returns the current options of the object stores, including secrets.
 static json_t *stores_in_effect(const struct broker_dynamic *dynamic) {
     json_t *values = json_object();
     for (size_t i = 0; i < broker_options.count; i++) {
@@ -73,8 +74,9 @@ static json_t *stores_in_effect(const struct broker_dynamic *dynamic) {
     return values;
 }
 
-// Returns whether an option has changed. The files of secrets are small, and are read in this turn,
-// so that a place is never seen without its credentials. One that cannot be read is tried again.
+// Applies the options of the object stores, and returns whether one has changed. The files of
+// secrets are small, and are read in this turn, so that a store is never seen without its
+// credentials. An unreadable file is retried.
 static bool stores_apply(struct broker_dynamic *dynamic, const json_t *values) {
     struct rt_machine *machine = rt_loop_machine(dynamic->loop);
     struct rt_why why = {{0}}, former_why = {{0}};
@@ -116,7 +118,7 @@ static void apply(struct broker_dynamic *dynamic, struct rt_bytes record) {
     if (is_new) dynamic->changed(dynamic);
 }
 
-// Returns true if it is being closed.
+// Ends a step. Returns true if `dynamic` is being closed.
 static bool step_end(struct broker_dynamic *dynamic) {
     dynamic->is_busy = false;
     if (!dynamic->closed) return false;
@@ -145,7 +147,7 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     }
     if (!err) apply(dynamic, op->data);
     if (dynamic->reads_again) return read_again(dynamic);
-    // A failed read has set no watch.
+    // Retries with a timer, because a failed read has set no watch.
     if (err) rt_timer_retry(&dynamic->retry, RT_RETRY_LONG);
 }
 

@@ -38,8 +38,8 @@ static rt_err record_parse(struct broker_namespace *namespace, struct rt_bytes d
     return RT_ECORRUPT;
 }
 
-// A namespace without a list has the name of its cluster in its own. The system's namespace is used
-// by every cluster.
+// Returns whether the namespace lists only other clusters. One without a list has its cluster in
+// its name, and pulsar/system is used by every cluster.
 static bool is_of_other_clusters(const struct broker_namespace *namespace, const json_t *record) {
     const struct broker_namespaces *namespaces = namespace->namespaces;
     const json_t *listed = json_object_get(record, "replication_clusters");
@@ -76,7 +76,7 @@ static void change_report(const struct broker_namespace *namespace) {
 
 static void settings_renew(struct broker_namespace *namespace) {
     json_t *record = NULL;
-    // record_parse has accepted it.
+    // Cannot fail, because record_parse has accepted the record.
     RT_IGNORE(rt_json_parse(rt_buf_bytes(&namespace->record), &record, NULL));
     settings_update(namespace, record);
     json_decref(record);
@@ -218,8 +218,8 @@ static void records_take(struct broker_namespace *namespace, struct rt_bytes loc
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
     const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);
-    // Topics may ask for the namespace again when its policies change. A namespace without a record
-    // is read each time, so this would go on for ever if it counted as changed.
+    // Reports only a real change. Topics may ask for the namespace again after a report, and one
+    // without a record is read each time, so reporting every read would loop for ever.
     if (!err && (isolation != namespace->isolation ||
                  !rt_bytes_equal(record, rt_buf_bytes(&namespace->record)))) {
         namespace->isolation = isolation;

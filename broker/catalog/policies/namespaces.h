@@ -58,7 +58,7 @@ struct broker_namespaces {
     // them.
     struct broker_settings settings;
     struct broker_creation creation;
-    // The policies of a namespace have changed. Set by the caller.
+    // Called when the policies of a namespace have changed. Set by the caller.
     void (*changed)(struct broker_namespaces *namespaces, const struct broker_namespace *namespace);
     struct rt_list watches;          // struct broker_namespace_watch
     struct broker_namespace *items;  // private from here
@@ -70,8 +70,9 @@ struct broker_namespaces {
 void broker_namespaces_init(struct broker_namespaces *namespaces, struct rt_loop *loop,
                             struct ledger_access *access);
 void broker_namespaces_rebase(struct broker_namespaces *namespaces);
-// Returns the record of a namespace as it was read last, for policies that are no setting. `full`
-// is "tenant/namespace". Empty: not known. It lacks `auth_policies`. Valid during this turn.
+// Returns the namespace's record as it was read last, without `auth_policies`, or an empty one if
+// it is not known. It serves policies that have no setting, and is valid during this turn. `full`
+// is "tenant/namespace".
 struct rt_bytes broker_namespace_record(const struct broker_namespaces *namespaces,
                                         struct rt_bytes full);
 // All zero if the namespace was not read.
@@ -84,15 +85,16 @@ const json_t *broker_namespace_properties(const struct broker_namespaces *namesp
 // Valid until the namespaces are closed. NULL: none, or not known.
 const char *broker_namespace_isolation(const struct broker_namespaces *namespaces,
                                        const struct broker_name *topic);
-// Whether the namespace of a users' topic is in a shared store and names only other clusters. Then
-// the topic gets no clients here, and keeps what it has. False if the namespace was not read.
+// Returns whether the namespace of a user's topic is in a shared store and names only other
+// clusters. The topic then gets no clients here, and keeps its data. Returns false if the namespace
+// was not read.
 bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
                                    const struct broker_name *topic);
 // Runs `closed` when all waiting requests have been answered.
 void broker_namespaces_close(struct broker_namespaces *namespaces, struct rt_task *closed);
 
-// `done` is called once, later. `namespace` is valid during this call. RT_ENOTFOUND: the namespace
-// does not exist. RT_ECANCELED: the broker is closing.
+// `done` is called once, later. `namespace` is valid during this call. Fails with RT_ENOTFOUND if
+// the namespace does not exist, and with RT_ECANCELED if the broker is closing.
 struct broker_namespace_wait {
     void (*done)(struct broker_namespace_wait *wait, const struct broker_namespace *namespace,
                  rt_err err);

@@ -11,7 +11,7 @@
 
 enum { BROKER_POLICY_POST = 1, BROKER_POLICY_PUT = 2, BROKER_POLICY_DELETE = 4 };
 
-// A policy as namespaces have it, or as topics have it.
+// The form of a policy at namespace level or at topic level.
 struct broker_policy_form {
     const char *path;    // last part of its REST path; NULL: there is no such call
     const char *member;  // name in the record; NULL: not stored, or (delayed delivery) in parts
@@ -26,8 +26,8 @@ struct broker_policy {
     enum {
         BROKER_POLICY_OPEN,      // administrators of the tenant may change it
         BROKER_POLICY_RESERVED,  // only superusers may
-        // Only superusers may change that of a namespace, and that of a topic if its namespace has
-        // one.
+        // Only superusers may change this policy on a namespace, or on a topic whose namespace has
+        // it set.
         BROKER_POLICY_RESERVED_ONCE_SET
     } reserved;
     // What its value is checked against, besides its shape (broker/service/manage/policy_check.h).
@@ -39,7 +39,8 @@ struct broker_policy {
         BROKER_POLICY_OFFLOAD_PLACE,
         BROKER_POLICY_MESSAGE_SIZE
     } concerns;
-    // Changes the settings of topics. NULL: `number` does, or the policy has no setting.
+    // Applies the value to the settings of topics. NULL if `number` describes the setting, or the
+    // policy has none.
     void (*apply)(const json_t *value, struct broker_settings *settings);
     enum { BROKER_POLICY_OTHER, BROKER_POLICY_32_BITS, BROKER_POLICY_64_BITS } number;
     size_t offset;  // of the number in struct broker_settings
@@ -49,7 +50,8 @@ const struct broker_policy *broker_policy_at(size_t index);  // NULL: behind the
 // Finds a policy by its REST path. NULL: there is none.
 const struct broker_policy *broker_policy_of_namespace(const char *path);
 const struct broker_policy *broker_policy_of_topic(const char *path);
-// Finds the policy in a member of a namespace's record. For quotas it is that of a single quota.
+// Finds the policy that is stored in this member of a namespace's record. For quotas it returns the
+// policy of a single quota.
 const struct broker_policy *broker_policy_of_member(const char *member);
 
 // Automatic creation of topics when a client first uses them.

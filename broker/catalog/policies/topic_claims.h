@@ -11,11 +11,12 @@
 // Whether a new topic of this name needs a claim.
 bool broker_tenant_limits_topics(struct rt_loop *loop, const struct broker_name *name);
 
-// RT_EACCESS: a measurement that began after the claim has found no room. RT_EAGAIN: no measurement
-// has decided in time, or the broker stops. `why` is a static text for the client.
+// Fails with RT_EACCESS if a measurement that began after the claim has found no capacity, and with
+// RT_EAGAIN if no measurement has decided in time or the broker stops. `why` is a static text for
+// the client.
 typedef void broker_topics_claimed_fn(void *owner, rt_err err, const char *why);
 extern const char broker_tenant_has_no_topics[];  // the text of RT_EACCESS
-// Claims room for topics that the caller is about to create. An unused claim lapses by itself.
+// Reserves quota for topics that the caller is about to create. An unused claim expires by itself.
 // `done` is called in a later turn, within seconds, and soon after `*is_stopping` is set.
 void broker_tenant_claim_topics(struct rt_loop *loop, struct rt_bytes tenant, uint32_t count,
                                 const bool *is_stopping, void *owner,

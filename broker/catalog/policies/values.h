@@ -39,8 +39,8 @@ bool broker_value_shape_misses(const struct broker_value_shape *shape, const jso
 json_t *broker_value_shape_take(const struct broker_value_shape *shape, const json_t *given,
                                 struct rt_why *why);
 
-// HTTP status for a refused value. 400: it has the wrong type or is an unknown word, where Pulsar
-// fails to parse the JSON. 412: it is out of range or contradictory.
+// Returns the HTTP status for a refused value: 400 for a wrong type or an unknown word, where
+// Pulsar fails to parse the JSON, and 412 for a value that is out of range or contradictory.
 int broker_value_shape_status(const struct broker_value_shape *shape, const json_t *given);
 
 extern const struct broker_value_shape broker_value_bool, broker_value_int, broker_value_count,

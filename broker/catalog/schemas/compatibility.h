@@ -12,14 +12,14 @@
 bool broker_schema_is_avro(enum proto_pulsar_schema_type type);
 bool broker_schema_is_transitive(enum broker_schema_strategy strategy);
 
-// RT_EINVAL: the schema is invalid.
+// Fails with RT_EINVAL if the schema is invalid.
 rt_err broker_schema_validate(const struct broker_schema *schema, struct rt_why *why);
 
 // Whether both have the same type and equal definitions.
 bool broker_schema_same(const struct broker_schema *a, const struct broker_schema *b);
 
-// RT_EUNSUPPORTED: `next` may not follow `older`. only_latest: it is compared with this version
-// only, and not with all versions.
+// Fails with RT_EUNSUPPORTED if `next` may not follow `older`. `only_latest` says that `next` is
+// compared with this version only, and not with all versions.
 rt_err broker_schema_fits(const struct broker_schema *older, const struct broker_schema *next,
                           enum broker_schema_strategy strategy, bool only_latest,
                           struct rt_why *why);

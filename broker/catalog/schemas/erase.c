@@ -15,7 +15,8 @@ static void erase_end(struct broker_schema_erasing *op, rt_err err) {
 }
 
 static void on_erased(struct meta_record_op *record, rt_err err) {
-    // RT_EAGAIN: another broker has erased the locator, and a later topic has a new one.
+    // RT_EAGAIN counts as not found: another broker has erased the locator, and a later topic has a
+    // new one.
     erase_end(erasing_of(record), err == RT_EAGAIN ? RT_ENOTFOUND : err);
 }
 
@@ -47,7 +48,7 @@ static void on_staging(struct meta_record_op *record, rt_err err) {
     erase_end(op, err);
 }
 
-// Appends the path of its log if the listed staging topic has these schemas.
+// Appends the log path of the listed staging topic if it uses the schemas that are being erased.
 static void staging_path(const struct broker_schema_erasing *op, struct rt_bytes encoded,
                          struct rt_buf *log) {
     struct rt_buf full = {0}, path = {0};

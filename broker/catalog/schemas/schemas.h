@@ -86,8 +86,9 @@ struct broker_schema_op {
 };
 void broker_schema_op_fini(struct broker_schema_op *op);
 
-// Ids and schemas are copied. Errors: RT_ENOTFOUND: no such schema, or it is deleted.
-// RT_EUNSUPPORTED: not compatible. RT_EINVAL: the given schema is invalid. Others: storage failed.
+// Ids and schemas are copied. Operations fail with RT_ENOTFOUND if the schema does not exist or is
+// deleted, RT_EUNSUPPORTED if it is not compatible, and RT_EINVAL if the given schema is invalid.
+// Other errors mean that the storage failed.
 void broker_schema_get(const struct broker_schemas *registry, struct broker_schema_op *op,
                        struct rt_bytes id, int64_t version, broker_schema_done_fn *done);
 void broker_schema_list(const struct broker_schemas *registry, struct broker_schema_op *op,
@@ -96,8 +97,8 @@ void broker_schema_list(const struct broker_schemas *registry, struct broker_sch
 void broker_schema_find(const struct broker_schemas *registry, struct broker_schema_op *op,
                         struct rt_bytes id, const struct broker_schema *schema,
                         broker_schema_done_fn *done);
-// Checks the schema of a consumer, and stores nothing. RT_ENOTFOUND: the topic has no schema yet.
-// RT_EUNSUPPORTED: not compatible.
+// Checks the schema of a consumer, and stores nothing. Fails with RT_ENOTFOUND if the topic has no
+// schema yet, and with RT_EUNSUPPORTED if it is not compatible.
 void broker_schema_check(const struct broker_schemas *registry, struct broker_schema_op *op,
                          struct rt_bytes id, const struct broker_schema *schema,
                          struct broker_schema_rule rule, broker_schema_done_fn *done);
@@ -117,7 +118,7 @@ void broker_schema_delete(const struct broker_schemas *registry, struct broker_s
                           struct rt_bytes id, broker_schema_done_fn *done);
 
 // ERASING. When a topic is deleted, its schemas and their ledgers are deleted, too, and a new topic
-// of this name begins without versions. RT_ENOTFOUND: there were no schemas.
+// of this name begins without versions. Fails with RT_ENOTFOUND if there were no schemas.
 struct broker_schema_erasing;
 typedef void broker_schema_erased_fn(struct broker_schema_erasing *op, rt_err err);
 struct broker_schema_erasing {
@@ -137,9 +138,9 @@ struct broker_schema_erasing {
 };
 void broker_schema_erase(const struct managed_context *context, struct broker_schema_erasing *op,
                          struct rt_bytes id, broker_schema_erased_fn *done);
-// The same for a topic that was deleted. A non-persistent topic shares its schemas with the
-// persistent one of the same name; if that exists, its stored messages need them, and they stay.
-// Likewise a target and its staging topics share their schemas until the last of them is deleted.
+// Erases the schemas of a deleted topic, unless they are shared. A non-persistent topic shares them
+// with the persistent one of the same name, whose stored messages need them. Likewise a target and
+// its staging topics share their schemas until the last of them is deleted.
 void broker_schema_erase_of(const struct managed_context *context, struct broker_schema_erasing *op,
                             const struct broker_name *topic, broker_schema_erased_fn *done);
 

@@ -148,8 +148,8 @@ static bool is_positive(const json_t *object, const char *name) {
     return json_integer_value(json_object_get(object, name)) > 0;
 }
 
-// Whether Pulsar takes the value of the next level instead: null, negative numbers, empty lists,
-// and rates without a limit.
+// Returns whether Pulsar treats the value as unset and uses the next level's: null, negative
+// numbers, empty lists, and rates without a limit.
 static bool is_unset(const char *name, const json_t *value) {
     if (!value || json_is_null(value)) return true;
     if (json_is_integer(value)) return json_integer_value(value) < 0;

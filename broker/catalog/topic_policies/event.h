@@ -24,11 +24,12 @@ extern const char topic_event_schema[];
 // Message property with policies that Pulsar's schema does not have, as JSON.
 #define TOPIC_EVENT_MORE "geminga.policies"
 
-// Appends the key. All partitions of a topic have that of the topic.
+// Appends the event's key. All partitions use the key of their topic.
 void topic_event_key(const struct broker_name *topic, bool is_global, struct rt_buf *key);
 
-// Appends the value, and appends to `more` what belongs into the property TOPIC_EVENT_MORE, if
-// anything. `cluster`: that of this broker. RT_EINVAL: a policy has the wrong type.
+// Appends the event's value, and appends to `more` what belongs in the property TOPIC_EVENT_MORE,
+// if anything. `cluster` is this broker's cluster. Fails with RT_EINVAL if a policy has the wrong
+// type.
 rt_err topic_event_encode(const struct broker_avro_schema *schema, const struct broker_name *topic,
                           const char *cluster, bool is_global, const json_t *policies,
                           struct rt_buf *value, struct rt_buf *more);
@@ -46,8 +47,9 @@ struct topic_event {
     json_t *policies;               // NULL: none
     struct broker_version version;  // set by the reader
 };
-// Reads a message. `schema`: that of its writer; `value` is empty for null. RT_ECORRUPT: the
-// message is damaged. The caller frees the result with topic_event_fini, also after an error.
+// Decodes a message with its writer's `schema`; `value` is empty for null. Fails with RT_ECORRUPT
+// if the message is damaged. The caller frees the result with topic_event_fini, also after an
+// error.
 rt_err topic_event_decode(const struct broker_avro_schema *schema, struct rt_bytes key,
                           struct rt_bytes value, struct rt_bytes more, struct topic_event *event);
 void topic_event_fini(struct topic_event *event);

@@ -39,8 +39,9 @@ struct policy_space {
     UT_hash_handle hh;
     struct topic_policies *all;
     struct policy_table table;
-    // `table` has all that was in the topic when it was read last, and changes arrive by
-    // themselves. While readers fail, it stays known as long as a request would wait.
+    // Whether `table` is current: it has all that was in the topic at the last read, and later
+    // changes arrive by themselves. While readers fail, this stays true for the timeout of a
+    // request.
     bool is_known;
     bool was_read;           // once; later changes are reported
     struct rt_list asks;     // struct topic_policies_ask, waiting
@@ -75,8 +76,8 @@ struct topic_policies {
     struct rt_task client_closed;
 };
 
-// Reads all that is in the topic now, then calls policy_space_read, at the latest when the time of
-// requests is over.
+// Reads all that is in the topic now, then calls policy_space_read, at the latest after the request
+// timeout.
 void policy_space_refresh(struct policy_space *space);
 void policy_space_follow(struct policy_space *space);  // the same without a limit
 // Answers the waiting requests.
@@ -89,11 +90,11 @@ void policy_reader_drop(struct policy_space *space);
 void policy_reader_check(struct policy_space *space);  // replaces a reader that waits in vain
 void policy_search_end(struct policy_space *space);    // when closing
 
-// Continues with the first change, if there is any. `err`: the policies could not be read.
+// Continues with the first change, if there is any. `err` is set if the policies could not be read.
 void policy_changes_run(struct policy_space *space, rt_err err);
 void policy_changes_cancel(struct policy_space *space);
 
-// A search, reader or writer has ended.
+// Called when a search, reader or writer has ended.
 void policy_part_closed(struct topic_policies *all);
 
 #endif

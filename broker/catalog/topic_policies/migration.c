@@ -107,7 +107,7 @@ static bool topic_of(const struct place *place, struct rt_buf *full, struct brok
     rt_buf_print(full, "persistent://%.*s/", (int)(end - space), space);
     size_t size = full->size;
     if (broker_name_decode(rt_bytes_of(local), full) || full->size == size) return false;
-    // With a slash it would be the name of a topic in another namespace.
+    // Refuses a local name with a slash, which would name a topic in another namespace.
     return !memchr(full->data + size, '/', full->size - size) &&
            !broker_name_parse(rt_buf_bytes(full), topic);
 }
@@ -145,7 +145,8 @@ static void fail(struct topic_policies_migration *self, const char *why) {
     next(self);
 }
 
-// Goes on with the next namespace. The others have __change_events of their own.
+// Skips the rest of this namespace after a failure. Other namespaces go on, since each has its own
+// __change_events.
 static void namespace_fail(struct topic_policies_migration *self, const char *why) {
     char *parent = rt_strdup(place_of(self)->path);
     size_t size = (size_t)(strrchr(parent, '/') + 1 - parent);
@@ -170,7 +171,8 @@ static void on_removed(struct topic_policies_change *change, rt_err err) {
     next(self);
 }
 
-// The topic was deleted meanwhile, perhaps before the event was written.
+// Removes the event that was just written, because the topic was deleted meanwhile, perhaps before
+// that write.
 static void event_remove(struct topic_policies_migration *self) {
     struct rt_buf full = {0};
     struct broker_name topic;
@@ -209,9 +211,9 @@ static void on_changed(struct topic_policies_change *change, rt_err err) {
     rt_buf_fini(&text);
 }
 
-// What the record has was in force until now. Policies that only the event has are kept, if they
-// were never in the record: others were removed from it after they had been moved, perhaps by an
-// attempt that a crash has ended.
+// Merges the record's policies, which were in force until now, into the event. A policy that only
+// the event has is kept if it was never in the record. Otherwise it was removed from the record
+// after being moved, perhaps by an attempt that crashed.
 static void edit(struct topic_policies_change *change, json_t *policies) {
     const struct topic_policies_migration *self =
         rt_container_of(change, const struct topic_policies_migration, change);
@@ -236,7 +238,7 @@ static void move(struct topic_policies_migration *self) {
     rt_err err = rt_json_parse(self->op.data, &record, NULL);
     bool has_any = json_object_size(record) || self->record;
     if (err || !has_any || !topic_of(place, &full, &topic)) {
-        // Loading the topic reports damaged records.
+        // Skips the record silently: a damaged one is reported when its topic is loaded.
         json_decref(record);
         place_drop(self);
         next(self);
@@ -255,8 +257,8 @@ static void move(struct topic_policies_migration *self) {
     rt_buf_fini(&full);
 }
 
-// NAMES of the policies are noted in the record before they are in the event. So the next attempt
-// after a crash knows which policies of the event came from there.
+// NAMES of the policies are written to the record before the policies go into the event. So the
+// next attempt after a crash knows which policies of the event came from the record.
 
 static void on_noted(struct meta_record_op *op, rt_err err) {
     struct topic_policies_migration *self =

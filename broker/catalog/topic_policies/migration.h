@@ -35,9 +35,10 @@ void topic_policies_keep_records(struct topic_policies *policies);
 bool topic_policies_keeps_records(const struct topic_policies *policies);  // any loop
 
 struct topic_policies_migration;
-// Begins now, and repeats it every hour. Loop: that of the policies, which have been started.
+// Starts the migration now, and repeats it every hour. Loop: that of the policies, which must have
+// been started.
 struct topic_policies_migration *topic_policies_migrate(struct topic_policies *policies);
-// Frees it, then runs `closed`. The policies must be closed, too, or the end may take long.
+// Frees the migration, then runs `closed`. The policies must be closed too, or this may take long.
 void topic_policies_migration_close(struct topic_policies_migration *self, struct rt_task *closed);
 
 #endif

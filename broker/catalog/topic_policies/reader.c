@@ -76,7 +76,7 @@ void policy_reader_drop(struct policy_space *space) {
     client_consumer_close(reader->consumer, &reader->closed);
 }
 
-// Requests go on waiting for the next reader, until their time is over.
+// Handles a failure of the reader. Requests keep waiting for the next reader until they time out.
 static void reader_fail(struct policy_reader *reader, const char *why) {
     struct policy_space *space = reader->space;
     uint64_t now_ns = rt_loop_now(space->all->loop);
@@ -92,7 +92,8 @@ static void reader_fail(struct policy_reader *reader, const char *why) {
     rt_timer_retry(&space->retry, RT_RETRY_NORMAL);
 }
 
-// The last message never arrives if a compaction has removed it after the reader was told of it.
+// Fails a reader that has waited too long for the last message, which never arrives if a compaction
+// removed it after the reader learnt of it.
 void policy_reader_check(struct policy_space *space) {
     struct policy_reader *reader = space->reader;
     const uint64_t timeout_ns = space->all->options.timeout_ms * RT_NS_PER_MS / 2;
@@ -145,7 +146,8 @@ static void on_schema(struct broker_schema_op *op, rt_err err) {
         schema->version = reader->version;
         schema->next = reader->schemas;
         reader->schemas = schema;
-        // If it is not Avro, it has no root. Its messages are ignored like damaged events.
+        // A schema that is not Avro is left without a root, and its messages are ignored like
+        // damaged events.
         RT_IGNORE(broker_avro_parse(op->schemas[0].definition, &schema->avro, &why));
     }
     broker_schema_op_fini(op);
@@ -155,7 +157,8 @@ static void on_schema(struct broker_schema_op *op, rt_err err) {
     go_on(reader);
 }
 
-// The id is not the topic's path if the name of the namespace has a cluster in it.
+// Appends the schema id of __change_events. It differs from the topic's path if the namespace's
+// name includes a cluster.
 static void schema_id_print(const struct policy_space *space, struct rt_buf *id) {
     size_t tenant_size = strcspn(space->name, "/");
     const struct broker_name topic = {.tenant = RT_BYTES(space->name, tenant_size),
@@ -219,7 +222,8 @@ static void on_more(struct client_more *more, client_result result, bool has_mor
     if (result) return reader_fail(reader, client_result_text(result));
     reader->awaits_message = has_more;
     reader->awaits_ns = rt_loop_now(space->all->loop);
-    // The client counts an event as read while it still waits for its schema here.
+    // Also asks again during a schema fetch, because the client already counts the event that waits
+    // for it as read.
     reader->asks_again |= has_more || reader->is_fetching;
     if (reader->asks_again) return go_on(reader);
     if (!reader->is_whole) {

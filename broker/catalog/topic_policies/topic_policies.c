@@ -56,8 +56,9 @@ void policy_space_read(struct policy_space *space, rt_err err) {
     policy_changes_run(space, err);
 }
 
-// The broker that owns __change_events may be away. Clients of topics that are being loaded then
-// get an error and try again. Loaded topics keep their policies, and learn of changes later.
+// Times out the waiting requests, since the broker that owns __change_events may be down. Clients
+// of topics that are being loaded get an error and retry. Loaded topics keep their policies, and
+// learn of changes later.
 static void deadline_fire(struct rt_timer *timer) {
     struct policy_space *space = rt_container_of(timer, struct policy_space, deadline);
     policy_space_read(space, RT_ETIMEDOUT);

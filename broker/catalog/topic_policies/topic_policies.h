@@ -15,8 +15,8 @@
 struct topic_policies;
 
 struct topic_policies_owner {
-    // The policies of a topic, without the number of a partition, have changed. Not called for the
-    // policies that are read first.
+    // Called when the policies of a topic have changed; `topic` has no partition number. Not called
+    // for the first read of the policies.
     void (*changed)(struct topic_policies_owner *owner, const struct broker_name *topic);
 };
 
@@ -29,8 +29,8 @@ struct topic_policies_options {
 };
 
 struct topic_policies *topic_policies_open(const struct topic_policies_options *options);
-// Until this was called, __change_events cannot be read or written. RT_EADDRESS: the URL is
-// malformed.
+// Until this is called, __change_events cannot be read or written. Fails with RT_EADDRESS if the
+// URL is malformed.
 rt_err topic_policies_start(struct topic_policies *policies, const struct client_options *client,
                             struct rt_why *why);
 // Returns the client, which other parts of the broker may use until the policies are closed. NULL:
@@ -63,14 +63,16 @@ struct topic_policies_ask {
     char *space, *topic;
     rt_err err;
 };
-// RT_ETIMEDOUT: __change_events exists and cannot be read. RT_ECANCELED: the broker is closing.
+// Fails with RT_ETIMEDOUT if __change_events exists and cannot be read, and with RT_ECANCELED if
+// the broker is closing.
 void topic_policies_get(struct topic_policies *policies, struct rt_loop *loop,
                         const struct broker_name *topic, struct topic_policies_ask *ask);
 
 // CHANGING, on the loop of the policies. Changes of a namespace are made one after the other.
 
 struct topic_policies_change {
-    // Changes the policies of the scope; may be called again. NULL: removes all.
+    // Changes the policies of the scope, and may be called more than once. If `edit` is NULL, all
+    // policies are removed.
     void (*edit)(struct topic_policies_change *change, json_t *policies);
     // Called once, later, when this broker has read the change from the topic.
     void (*done)(struct topic_policies_change *change, rt_err err);

@@ -117,7 +117,8 @@ static void writer_open(struct policy_space *space) {
 
 // SENDING
 
-// `policies`: NULL removes those of this cluster.
+// Sends the event for the current change. If `policies` is NULL, the event removes this cluster's
+// policies.
 static void event_send(struct policy_space *space, const json_t *policies) {
     const struct topic_policies *all = space->all;
     struct topic_policies_change *change = change_of(space);
@@ -154,7 +155,8 @@ static void event_send(struct policy_space *space, const json_t *policies) {
 
 // CHANGES
 
-// Returns the policies after the change. NULL: there are none. `is_same`: nothing changes.
+// Returns the policies after the change, or NULL if there are none. Sets `is_same` if nothing
+// changes.
 static json_t *edited(const struct policy_space *space, struct topic_policies_change *change,
                       bool *is_same) {
     const struct policy_item *item = policy_table_find(&space->table, change->topic);
@@ -170,7 +172,7 @@ static json_t *edited(const struct policy_space *space, struct topic_policies_ch
     return NULL;
 }
 
-// Does not create the topic, by opening a producer, if nothing changes.
+// Runs the first change. If nothing changes it opens no producer, which would create the topic.
 static void change_run(struct policy_space *space) {
     const struct policy_writer *writer = space->writer;
     bool is_same = false;

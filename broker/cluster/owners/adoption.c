@@ -39,7 +39,8 @@ static struct broker_adoption *listed(struct meta_record_op *op, rt_err err) {
 static void space_next(struct broker_adoption *self);
 static void orphan_next(struct broker_adoption *self);
 
-// All brokers search, and each takes the bundles for which it would choose itself.
+// Returns whether this broker should take the current bundle. All brokers search, and each takes
+// the bundles for which it would choose itself.
 static bool is_our_turn(struct broker_adoption *self) {
     struct broker_peers *peers = &self->owners->peers;
     struct rt_bytes space = self->spaces[self->space - 1];
@@ -108,8 +109,8 @@ static void on_topics(struct meta_record_op *op, rt_err err) {
     orphan_next(self);
 }
 
-// Keeps only bundles without an ownership record. In the first round a record may be that of this
-// broker's former process, whose session lives on for a while: a look at it takes the bundle back.
+// Keeps only bundles without an ownership record. In the first round a record may belong to this
+// broker's former process, whose session lives on for a while; a lookup then takes the bundle back.
 static void on_owned(struct meta_record_op *op, rt_err err) {
     struct broker_adoption *self = listed(op, err);
     struct rt_bytes space = self->spaces[self->space - 1];

@@ -31,9 +31,9 @@ struct broker_adoption {
 };
 
 void broker_adoption_open(struct broker_adoption *self, struct broker_owners *owners);
-// Searches a few seconds later: a broker has left.
+// Schedules a search in a few seconds. Called when a broker has left.
 void broker_adoption_soon(struct broker_adoption *self);
-// Call it before open questions are ended.
+// Call it before pending requests are ended.
 void broker_adoption_stop(struct broker_adoption *self);
 // After broker_adoption_stop: runs `closed` when no operation is under way.
 void broker_adoption_close(struct broker_adoption *self, struct rt_task *closed);

@@ -63,8 +63,7 @@ void owned_released(struct owned *owned) {
     }
 }
 
-// Removes the bundle from the table before it repeats the waiting questions, since they may add it
-// again.
+// Removes the bundle from the table, then retries the waiting requests, which may add it again.
 void owned_over(struct owned *owned) {
     struct broker_owners *owners = owned->owners;
     struct rt_list waiting;
@@ -107,7 +106,8 @@ void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *re
     owned_over(owned);
 }
 
-// An invalid record has no addresses.
+// Replies to the waiting requests that another broker owns the bundle. An invalid record gives no
+// addresses.
 static void answer_other(struct owned *owned, struct rt_bytes found, int64_t made_zxid) {
     json_t *record = NULL;
     RT_IGNORE(rt_json_parse(found, &record, NULL));
@@ -262,7 +262,7 @@ static void claim_begin(struct owned *owned) {
 // LOOKING: reads the record, and decides which broker gets a free bundle. Clients are not sent to a
 // broker that is dead.
 
-// Ends the life of a bundle that was closed while an operation was under way.
+// Frees a bundle that was closed during an operation, and returns whether it did.
 static bool is_over(struct owned *owned) {
     if (!owned->is_over) return false;
     owned_end(owned);
@@ -276,7 +276,8 @@ void owned_ask_life(struct owned *owned, int64_t session,
     broker_liveness_ask(&owned->owners->peers.liveness, session, &owned->life);
 }
 
-// The chosen broker is dead: another one is chosen. Otherwise the same one is chosen again.
+// Called with the liveness of the chosen broker, and chooses again: another broker if it is dead,
+// otherwise the same one.
 static void on_chosen_life(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
@@ -293,8 +294,8 @@ static void redirect(struct owned *owned, const struct broker_peer *peer, bool i
 
 static void stale_delete(struct owned *owned);
 
-// The leader deletes the record of a dead owner. Without a leader that does it, the broker that was
-// asked does.
+// Returns whether this broker deletes a dead owner's record. The leader does that or, if no leader
+// can, the broker that was asked.
 static bool deletes_stale(const struct broker_peers *peers, bool is_given) {
     return is_given || broker_peers_lead(peers) ||
            !broker_peer_takes_bundles(broker_peers_leader(peers));
@@ -322,7 +323,8 @@ void owned_decide(struct owned *owned) {
 
 static void look(struct owned *owned);
 
-// Another broker may have done the same and taken the bundle since, so the record is read again.
+// Reads the record again, because another broker may also have deleted it and taken the bundle
+// since.
 static void on_stale_deleted(struct meta_record_op *op, rt_err err) {
     struct owned *owned = rt_container_of(op, struct owned, op);
     owned->is_looking = false;
@@ -398,9 +400,9 @@ struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
     return owned;
 }
 
-// Owners go on serving while the metadata service is unreachable. The answer may be outdated, and
-// the named broker then refuses the request. Returns NULL if no other broker has reported the
-// bundle.
+// Returns the other broker that last reported the bundle, or NULL. Used while the metadata service
+// is unreachable, when owners go on serving. If the result is outdated, that broker refuses the
+// request.
 static const struct broker_peer *last_known_owner(const struct owned *owned) {
     const struct broker_owners *owners = owned->owners;
     const struct broker_load_bundle *bundle = NULL;
@@ -421,7 +423,8 @@ void owned_ask(struct broker_owners *owners, struct rt_bytes space,
     if (owners->ways && owned->state != OWNED_HELD) return owners->ways->decide(owned);
     if (is_new) look(owned);
     if (owned->state == OWNED_HELD) return answer_self(owned);
-    // A topic without bookies may take long to close, and clients must not wait for that.
+    // Refers clients to another broker at once, because a topic without bookies may take long to
+    // close.
     if (owners->is_aside && owned->state != OWNED_LOOKING) return owned_refer(owned);
     const struct broker_peer *known =
         owned->state == OWNED_LOOKING ? last_known_owner(owned) : NULL;

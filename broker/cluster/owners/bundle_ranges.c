@@ -67,7 +67,7 @@ static void settle(struct broker_bundle_ranges_space *space, rt_err err) {
         json_decref(space->bundles);
         space->bundles = NULL;
     }
-    // Another error says nothing about the bundles.
+    // Only success and RT_ENOTFOUND say something about the bundles.
     bool is_news = (!err || err == RT_ENOTFOUND) && (space->is_told || bounds->tells_first);
     space->is_told |= !err;
     if (is_news && !bounds->closed) bounds->changed(bounds, space);

@@ -35,7 +35,8 @@ struct broker_bundle_ranges_space {
     char text[];
 };
 
-// Called once, later. RT_ENOTFOUND: the namespace does not exist. RT_ECANCELED: closing.
+// Called once, later. Fails with RT_ENOTFOUND if the namespace does not exist, and with
+// RT_ECANCELED when closing.
 struct broker_bundle_ranges_wait {
     void (*done)(struct broker_bundle_ranges_wait *wait,
                  const struct broker_bundle_ranges_space *space, rt_err err);
@@ -60,10 +61,10 @@ void broker_bundle_ranges_open(struct broker_bundle_ranges *bounds, struct rt_lo
                                struct ledger_access *access);
 void broker_bundle_ranges_get(struct broker_bundle_ranges *bounds, struct rt_bytes name,
                               struct broker_bundle_ranges_wait *wait);
-// Returns what was read before. NULL: use broker_bundle_ranges_get.
+// Returns the cached ranges. If the result is NULL, use broker_bundle_ranges_get.
 const struct broker_bundle_ranges_space *broker_bundle_ranges_known(
     const struct broker_bundle_ranges *bounds, struct rt_bytes name);
-// Reads the bundles of a namespace if they are not known, and `changed` tells about them.
+// Reads the bundles of a namespace if they are not known, and reports them through `changed`.
 void broker_bundle_ranges_follow(struct broker_bundle_ranges *bounds, struct rt_bytes name);
 // The bundles of a namespace were changed, so requests wait until they are read again.
 void broker_bundle_ranges_expire(struct broker_bundle_ranges *bounds, struct rt_bytes name);

@@ -54,9 +54,9 @@ void broker_claim_open(struct broker_claim *claim, struct rt_loop *loop,
 // Claims the ownership with this record, or changes the record if the broker is the owner.
 void broker_claim_make(struct broker_claim *claim, struct rt_bytes record);
 void broker_claim_drop(struct broker_claim *claim);
-// Reads the record again, since what `is_former` answers has changed.
+// Reads the record again. Call it when the result of `is_former` has changed.
 void broker_claim_check(struct broker_claim *claim);
-// Leaves an existing record until the session ends. `closed` may free the claim.
+// Closes the claim; an existing record stays until the session ends. `closed` may free the claim.
 void broker_claim_close(struct broker_claim *claim, void (*closed)(struct broker_claim *claim));
 
 #endif

@@ -17,7 +17,7 @@ bool owned_has_better_place(const struct owned *owned) {
     const struct broker_peer *self = broker_peers_find(peers, peers->registration->id);
     if (!rt_bytes_equal(owned->eviction.space, RT_BYTES_LITERAL(BROKER_LEADER_SPACE))) return false;
     if (!self || broker_peer_runs_own_logs(self) || !broker_peers_can_choose(peers)) return false;
-    // A leader that is Apache's broker might give the bundle back again and again.
+    // Keeps the bundle if the leader is Apache's broker, which might give it back again and again.
     if (!broker_peer_takes_bundles(broker_peers_leader(peers))) return false;
     struct broker_load_bundle *bundle = broker_load_bundle_get(&peers->cluster, owned->name);
     const struct broker_load_member *member =

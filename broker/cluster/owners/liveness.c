@@ -38,8 +38,8 @@ struct broker_life {
     bool was_deleted;   // its registration, in the current test
 };
 
-// Registrations without a session are known by the time of their creation, as a negative number.
-// ZooKeeper's sessions are much larger numbers, of either sign.
+// Returns whether `session` stands for a registration without a session: its creation time,
+// negated. ZooKeeper's session ids are much larger numbers, of either sign.
 static bool has_no_session(int64_t session) {
     return session < 0 && session > -(INT64_C(1) << 48);
 }
@@ -110,7 +110,8 @@ static uint64_t return_ns(const struct broker_life *life) {
     return (has_no_session(life->session) ? SLOW_MS : RETURN_MS) * RT_NS_PER_MS;
 }
 
-// RT_EAGAIN: a load report was written since the registration was read.
+// RT_EAGAIN means that a load report was written since the registration was read, so it is read
+// again.
 static void on_deleted(struct meta_record_op *op, rt_err err) {
     struct broker_life *life = rt_container_of(op, struct broker_life, op);
     if (err == RT_EAGAIN && !life->liveness->closed) return registration_read(life);
@@ -120,8 +121,8 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     rt_timer_after(&life->timer, return_ns(life));
 }
 
-// Other brokers may make the same test and delete the registration again after it has returned, so
-// it has to be missing for the whole time. Returns the time that is left.
+// Returns how much longer the registration has to stay missing. It must be missing without a break,
+// because other brokers may run the same test and delete it again after it has returned.
 static uint64_t return_ns_left(struct broker_life *life) {
     uint64_t now_ns = after_ms(life, 0);
     if (!life->missing_ns) life->missing_ns = now_ns;
@@ -129,8 +130,8 @@ static uint64_t return_ns_left(struct broker_life *life) {
     return missing_ns < return_ns(life) ? return_ns(life) - missing_ns : 0;
 }
 
-// Whether the registration that was read is that of this broker. Without a session, one that was
-// created again after the deletion cannot be told from the first one.
+// Returns whether the registration that was read belongs to the tested broker. Without a session,
+// one that was created again after the deletion cannot be told from the first one.
 static bool is_registered(const struct broker_life *life, const struct meta_record_op *read) {
     if (life->was_deleted && has_no_session(life->session)) return !read->session;
     return broker_liveness_session(read) == life->session;

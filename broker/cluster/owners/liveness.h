@@ -47,10 +47,10 @@ int64_t broker_liveness_session(const struct meta_record_op *read);
 
 void broker_liveness_open(struct broker_liveness *liveness, struct rt_loop *loop,
                           struct ledger_access *access);
-// A broker has registered. `session`: of its registration. `url`: its service URL.
+// Called when a broker has registered, with the session of its registration and its service URL.
 void broker_liveness_meet(struct broker_liveness *liveness, int64_t session, const char *id,
                           const char *url);
-// The registration of a broker has disappeared.
+// Called when the registration of a broker has disappeared.
 void broker_liveness_miss(struct broker_liveness *liveness, int64_t session);
 // Calls `done` later, with false unless the broker is certainly dead. A broker that accepted a
 // connection within the last quarter of a second is not asked again.
@@ -59,7 +59,7 @@ void broker_liveness_ask(struct broker_liveness *liveness, int64_t session,
 // Tests a broker whose registration has no session, if the last test was a while ago.
 void broker_liveness_check(struct broker_liveness *liveness, int64_t session);
 bool broker_liveness_is_dead(const struct broker_liveness *liveness, int64_t session);
-// Open questions are answered with false before `closed` runs.
+// Pending requests complete with false before `closed` runs.
 void broker_liveness_close(struct broker_liveness *liveness, struct rt_task *closed);
 
 #endif

@@ -6,8 +6,8 @@
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-// EAGER_MS: for so long after a broker has joined or left, each measurement is reported. The load
-// may have shifted between bundles since the last report, and a new leader may lack that report.
+// For EAGER_MS after a broker has joined or left, each measurement is reported. The load may have
+// shifted between bundles since the last report, and a new leader may lack that report.
 enum { REPORT_MS = 1000, EAGER_MS = 15000 };
 
 // QUESTIONS
@@ -27,7 +27,8 @@ void owners_ask_end(struct broker_ask *ask, rt_err err) {
         rt_post(ask->loop, &ask->task);
 }
 
-// Ownership records have no protocols, so these are read from the owner's registration.
+// Finds the registration of the broker in an ownership record. Only the registration lists the
+// broker's protocols.
 static const json_t *registration_find(const struct broker_owners *owners, const json_t *record) {
     for (const struct broker_peer *peer = owners->peers.items; peer; peer = peer->hh.next) {
         if (peer->record && broker_records_name_one_broker(peer->record, record))
@@ -52,7 +53,8 @@ static bool is_other(const struct broker_peers *peers, const struct broker_peer 
     return broker_peers_find(peers, peer->id) && !broker_peer_is_self(peer);
 }
 
-// The brokers take turns, since one of them may have died unnoticed. NULL: there is none.
+// Returns another broker, or NULL if there is none. It rotates among them, since one may have died
+// unnoticed.
 static const struct broker_peer *next_other(struct broker_owners *owners) {
     const struct broker_peers *peers = &owners->peers;
     const struct broker_peer *peer = peers->items;
@@ -277,7 +279,8 @@ void broker_owners_release(struct broker_owners *owners, struct rt_bytes space,
             continue;
         }
         if (owned->state == OWNED_CLAIMING) owned->is_unwanted = true;
-        // A move ends only for its own range, and not for a bundle of which that was split off.
+        // Marks the move only on a bundle with exactly this range, because a move ends only for its
+        // own range, not for the bundle that it was split from.
         if (own->range.low == range->low && own->range.high == range->high)
             owned->eviction.moves |= release->moves;
         if (owned->state == OWNED_HELD) owned_leave(owned);
@@ -318,7 +321,8 @@ static bool is_apache(const char *version) {
     return !version || (version[0] != '0' && version[0] != '1');
 }
 
-// The two load managers have different names for a broker's version.
+// Checks whether brokers of other releases are registered. The two load managers use different keys
+// for a broker's version.
 static void releases_compare(struct broker_owners *owners) {
     const char *key = owners->peers.is_extensible ? "brokerVersion" : "brokerVersionString";
     bool is_mixed = false, has_apache = false;

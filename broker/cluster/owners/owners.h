@@ -42,14 +42,15 @@ struct broker_owners_options {
     bool uses_domains;                            // failureDomainsEnabled
     const struct broker_load_settings *settings;  // borrowed, may change; NULL: Pulsar's defaults
     void (*evict)(struct broker_owners *owners, struct broker_eviction *eviction);
-    // This broker has become the owner of a bundle. `space` is "tenant/namespace". May be NULL.
+    // Called when this broker has become the owner of a bundle. `space` is "tenant/namespace". May
+    // be NULL.
     void (*gained)(struct broker_owners *owners, struct rt_bytes space,
                    const struct broker_range *range);
     // Another broker uses the other load manager (`manager`), so this one has to end. Called
     // once. May be NULL.
     void (*conflicts)(struct broker_owners *owners, const char *id, const char *manager);
-    // Whether a broker of another release, or of Apache Pulsar, is registered has changed; or
-    // whether one of these is Apache's (`has_apache`). May be NULL.
+    // Called when either of these changes: whether a broker of another release or of Apache Pulsar
+    // is registered, and whether one of them is Apache's (`has_apache`). May be NULL.
     void (*mixed)(struct broker_owners *owners, bool is_mixed, bool has_apache);
     struct broker_owners_owner *owner;
 };
@@ -61,7 +62,8 @@ struct broker_owners_owner {
 // has which bundle (units.c, unit_bundle.c).
 struct broker_owners_table {
     struct broker_units *units;  // its owner is set here
-    // Another broker has a bundle whose clients wait. `urls`: NULL: clients look its topics up.
+    // Called when another broker has taken a bundle whose clients are waiting. If `urls` is NULL,
+    // the clients look its topics up.
     void (*departed)(struct broker_owners *owners, const struct broker_eviction *eviction,
                      const struct broker_urls *urls);
     // A load report is due (LocalBrokerData).
@@ -74,19 +76,20 @@ const char *broker_owners_id(const struct broker_owners *owners);  // of this br
 struct broker_owners_owner *broker_owners_owner(const struct broker_owners *owners);
 void broker_owners_use_table(struct broker_owners *owners,
                              const struct broker_owners_table *table);  // before the start
-// Clients can reach the broker now: registers it and answers the questions asked before. Borrows
+// Called when clients can reach the broker: registers it and answers the earlier requests. Borrows
 // the texts of `registration`.
 void broker_owners_start(struct broker_owners *owners,
                          const struct broker_registration *registration);
-// The broker is shutting down: it is assigned no more bundles, and questions end with RT_ECANCELED.
-// Gives up each bundle as soon as its topics are closed.
+// Called when the broker is shutting down: it is assigned no more bundles, and requests fail with
+// RT_ECANCELED. Gives up each bundle as soon as its topics are closed.
 void broker_owners_stop(struct broker_owners *owners);
 // Call it before broker_owners_stop. With Pulsar's extensible load manager all bundles move to
 // other brokers, and this broker serves until then. `left` runs afterwards, with other load
 // managers at once.
 void broker_owners_leave(struct broker_owners *owners, struct rt_task *left);
 // Call it after all topics were closed. Bundles that this broker still has become free when its
-// session ends. Only questions are allowed until broker_owners_free; they end with RT_ECANCELED.
+// session ends. Until broker_owners_free only lookup requests are allowed; they fail with
+// RT_ECANCELED.
 void broker_owners_close(struct broker_owners *owners, struct rt_task *closed);
 void broker_owners_free(struct broker_owners *owners);  // NULL is fine
 
@@ -130,11 +133,11 @@ struct broker_ask {
     bool only_finds_bundle;  // `range` is the only result
     bool is_of_leader;       // the topic is one that the leader serves (broker/names/topic.h)
     const char *listener;    // name of the advertised listener; NULL: none
-    // The protocol whose addresses are wanted as the client addresses of `urls`; NULL: Pulsar's.
-    // The question ends with RT_EAGAIN while the other broker's registration is not known.
+    // The protocol whose addresses are wanted as the client addresses of `urls`; NULL for Pulsar's.
+    // The request fails with RT_EAGAIN while the other broker's registration is not known.
     const char *protocol;
-    // RT_ENOTFOUND: the namespace does not exist or is being deleted. No broker owns its topics, so
-    // any broker may handle them.
+    // Fails with RT_ENOTFOUND if the namespace does not exist or is being deleted. No broker owns
+    // its topics then, so any broker may handle them.
     void (*done)(struct broker_ask *ask, rt_err err);
 
     enum broker_owner owner;    // results
@@ -161,7 +164,7 @@ void broker_ask_topic(struct broker_ask *ask, const struct broker_name *name);
 #define BROKER_HEALTH_TOPIC "persistent://pulsar/system/__healthcheck-"
 bool broker_owner_matters(const struct broker_name *name);
 void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struct broker_ask *ask);
-// Returns true if this broker is known to own the topic. False: use broker_owners_ask.
+// Returns true if this broker is known to own the topic. Otherwise use broker_owners_ask.
 bool broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
                         const struct broker_ask *ask);
 // Returns the `epoch` of this broker for the topic; 0: it has none. Only on the owners' loop.
@@ -179,7 +182,7 @@ struct broker_release {
 };
 void broker_owners_release(struct broker_owners *owners, struct rt_bytes space,
                            const struct broker_range *range, struct broker_release *release);
-// After a release that `moves`, questions about the bundle wait until this call, or at most 2 s.
+// After a release that `moves`, lookups of the bundle wait until this call, or at most 2 s.
 // Otherwise its own consumers would bring it back before the other broker can take it.
 void broker_owners_move_end(struct broker_owners *owners, struct rt_bytes space,
                             const struct broker_range *range);
@@ -191,8 +194,9 @@ bool broker_owners_transfer(const struct broker_owners *owners);
 // SPLITTING a bundle of this broker, with an ownership table and on the owners' loop. Returns false
 // if the broker does not have the bundle; its namespace can then get new boundaries directly.
 struct broker_split {
-    // RT_EBUSY: the bundle is being moved or split. RT_ETIMEDOUT: it will be split when the
-    // metadata service answers. RT_ENOTFOUND: it is no bundle any more. Others: it was not split.
+    // Fails with RT_EBUSY if the bundle is being moved or split, and with RT_ENOTFOUND if it is no
+    // longer a bundle. After RT_ETIMEDOUT it will be split when the metadata service replies; after
+    // other errors it was not split.
     void (*done)(struct broker_split *split, rt_err err);
     const uint32_t *boundaries;  // ascending, within the bundle; borrowed for the call
     size_t count;

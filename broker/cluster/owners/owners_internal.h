@@ -1,5 +1,5 @@
-// Shared by the files of broker/cluster/owners: owners.c has the questions, bundle.c the states of
-// a bundle.
+// Shared by the files of broker/cluster/owners: owners.c handles the requests, bundle.c the states
+// of a bundle.
 #ifndef GEMINGA_BROKER_CLUSTER_OWNERS_OWNERS_INTERNAL_H
 #define GEMINGA_BROKER_CLUSTER_OWNERS_OWNERS_INTERNAL_H
 
@@ -87,8 +87,8 @@ struct broker_owners {
 
 // owners.c
 void owners_ask_again(struct broker_ask *ask);
-// Ends a question with the addresses of the broker in `record`, which is an ownership record or a
-// registration, or NULL.
+// Completes a request with the addresses of the broker in `record`, which is an ownership record or
+// a registration, or NULL.
 void owners_ask_locate(struct broker_ask *ask, const json_t *record);
 void owners_ask_end(struct broker_ask *ask, rt_err err);
 void owners_ask_refer(struct broker_ask *ask);  // to another broker, since this one is aside
@@ -112,9 +112,8 @@ bool owned_has_better_place(const struct owned *owned);
 // and owned_decide is called for all bundles afterwards.
 bool owners_groups_know(struct broker_owners *owners, const char *bundle);
 
-// bundle.c
-// The functions that answer repeat no question. owned_answer and owned_fail... remove the bundle.
-// `record`: of the other broker; NULL: none.
+// bundle.c: these functions reply to the waiting requests, and retry none. owned_answer and
+// owned_fail... also remove the bundle. `record` is that of the other broker, or NULL.
 void owned_reply(struct owned *owned, enum broker_owner owner, const json_t *record,
                  bool is_assigned);
 void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *record,
@@ -143,13 +142,13 @@ void owned_ask_life(struct owned *owned, int64_t session,
                     void (*done)(struct broker_life_wait *wait, bool is_dead));
 void owned_end(struct owned *owned);  // frees a bundle that was closed while it was busy
 
-// What is done in another way if the owners are in a table. units.c has these functions.
+// The steps that differ if the owners are in an ownership table. units.c implements them.
 struct owned_ways {
     void (*decide)(struct owned *owned);   // answers questions if that is possible now
     void (*evicted)(struct owned *owned);  // its topics are closed
     void (*release)(struct owned *owned, const char *to);  // `to`: NULL: any broker
     void (*timeout)(struct rt_timer *timer);               // questions have waited too long
-    // The namespace has other bundles now, or none.
+    // Called when the namespace's bundles have changed, or it has none any more.
     void (*rebound)(struct owned *owned, bool has_bundles);
     // Whether this broker serves the topics of the leader, and which broker does.
     bool (*lead)(const struct broker_owners *owners);
@@ -178,7 +177,7 @@ void unit_splits_stop(struct broker_owners *owners);
 // Whether any broker splits this bundle, or the one that it will be a part of.
 bool unit_is_being_split(const struct broker_owners *owners, const struct owned *owned);
 
-// unit_watch.c: the leader acts for brokers that do not
+// unit_watch.c: the leader acts in place of brokers that fail to act
 void unit_watch_fire(struct rt_timer *timer);
 
 #endif

@@ -77,15 +77,17 @@ const struct broker_peer *broker_peers_leader(const struct broker_peers *peers);
 // Whether a broker can be chosen now: the other brokers, the leader and all rules are known. If
 // not, `changed` is called when this is so.
 bool broker_peers_can_choose(const struct broker_peers *peers);
-// Chooses the broker for a bundle without an owner. `name`: "tenant/namespace/RANGE". Returns the
-// same broker until its report shows whether it has the bundle. NULL: isolation policies leave no
-// broker for it.
+// Chooses the broker for a bundle without an owner; `name` is "tenant/namespace/RANGE". Returns the
+// same broker until its report shows whether it has the bundle, or NULL if isolation policies leave
+// no broker for it.
 const struct broker_peer *broker_peers_choose(struct broker_peers *peers, const char *name);
 bool broker_peer_is_self(const struct broker_peer *peer);
-// Whether it can take a bundle that is offered to it by `unload?destinationBroker=`. Pulsar's
-// brokers cannot: their leader remembers the destination until the next lookup. NULL: no.
+// Returns whether the peer can take a bundle that is offered to it by `unload?destinationBroker=`;
+// false for NULL. Pulsar's brokers cannot: their leader remembers the destination until the next
+// lookup.
 bool broker_peer_takes_bundles(const struct broker_peer *peer);
-// Whether it has the listener for the topics of broker/names/state_topics.h. NULL: no.
+// Returns whether the peer has the listener for the topics of broker/names/state_topics.h; false
+// for NULL.
 bool broker_peer_runs_own_logs(const struct broker_peer *peer);
 // Remembers the broker that the next lookup of a bundle without an owner has to choose. Only the
 // leader is asked.

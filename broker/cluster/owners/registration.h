@@ -17,11 +17,11 @@ struct broker_registration {
     const char *id;  // "host:8080"
     struct broker_urls urls;
     struct broker_listeners listeners;
-    // Its protocols beside Pulsar's; may be NULL. The map `protocols` of the registration has their
-    // addresses under NAME and NAME+tls.
+    // The broker's protocols besides Pulsar's; may be NULL. The map `protocols` of the registration
+    // has their addresses under NAME and NAME+tls.
     const struct broker_address *protocols;
-    // Wall clock in ms since when this broker is the only one that uses the metadata; 0: there may
-    // be others.
+    // The wall-clock time in ms since which this broker is the only user of the metadata, or 0 if
+    // there may be others.
     int64_t alone_since_ms;
 };
 
@@ -40,13 +40,14 @@ void broker_registration_sign(const struct broker_registration *registration,
 void broker_registration_report(const struct broker_registration *registration,
                                 const struct broker_load *load, struct rt_buf *record);
 
-// The registration with Pulsar's extensible load manager, which has no load (BrokerLookupData).
+// Appends the registration for Pulsar's extensible load manager (BrokerLookupData), which has no
+// load report.
 void broker_registration_look(const struct broker_registration *registration, const char *version,
                               uint64_t began_ms, struct rt_buf *record);
 
-// Reads the addresses from a record of either format; texts live in the arena. With the name of an
-// advertised listener the client addresses are the listener's; returns false if the broker does not
-// have this listener. "": no listener.
+// Reads the addresses from a record of either format; texts live in the arena. If `listener` is not
+// "", the client addresses are those of that advertised listener; returns false if the broker does
+// not have it.
 bool broker_urls_read(const json_t *record, const char *listener, struct rt_arena *arena,
                       struct broker_urls *urls);
 // Replaces the client addresses by those of a protocol in a registration. Returns false if the
@@ -60,9 +61,9 @@ bool broker_records_name_one_broker(const json_t *record, const json_t *other);
 bool broker_urls_read_sole(const json_t *record, struct rt_arena *arena, struct broker_urls *urls);
 // Copies the addresses for clients; the web addresses are "" then.
 struct broker_urls broker_urls_copy(const struct broker_urls *urls, struct rt_arena *arena);
-// Whether a former process of this broker has left a record. This is certain if the record has this
-// broker's address, or if no other broker uses the metadata and the record is older than this
-// process. made_ms: when the record was created.
+// Returns whether a record was left behind by a former process of this broker. This is certain if
+// the record has this broker's address, or if no other broker uses the metadata and the record is
+// older than this process. `made_ms` is the record's creation time.
 bool broker_registration_has_left(const struct broker_registration *registration,
                                   const struct broker_urls *urls, int64_t made_ms);
 

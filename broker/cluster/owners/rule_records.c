@@ -5,7 +5,7 @@
 
 static void read_all(struct broker_rule_records *records);
 
-// Ends a round, which found out everything or has failed.
+// Ends a round of reading the records, which is complete or has failed.
 static void end(struct broker_rule_records *records, rt_err err) {
     struct broker_isolation *isolation = records->isolation;
     json_t *domains = records->domains;
@@ -74,7 +74,8 @@ static const char *domains_path(struct broker_rule_records *records) {
     return rt_arena_print(&records->arena, "/admin/clusters/%s/failureDomain", records->cluster);
 }
 
-// A missing record can be watched only by reading it.
+// Lists the domains if their parent exists. The parent was read first, because only a read can
+// watch a missing record.
 static void on_domains_exist(struct meta_record_op *op, rt_err err) {
     struct broker_rule_records *records = rt_container_of(op, struct broker_rule_records, op);
     if (err) return end(records, err == RT_ENOTFOUND ? RT_OK : err);

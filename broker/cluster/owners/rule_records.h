@@ -11,8 +11,8 @@
 struct broker_rule_records {
     const char *cluster;  // name; borrowed
     bool uses_domains;    // failureDomainsEnabled
-    // The records were read, and differ from those read before. Takes over both objects. Set by the
-    // caller.
+    // Called when the records were read and differ from those read before. Takes ownership of both
+    // objects. Set by the caller.
     void (*changed)(struct broker_rule_records *records, struct broker_isolation *isolation,
                     json_t *domains);
     bool is_current;  // nothing has changed since they were read

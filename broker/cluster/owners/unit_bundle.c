@@ -33,13 +33,13 @@ void unit_timeout(struct rt_timer *timer) {
     owned_refuse(owned, RT_ETIMEDOUT);
     if (owned->state != OWNED_HELD) return;
     if (rt_list_is_empty(&owned->releases)) return abandon_if_obsolete(owned);
-    // The row that releases the bundle was lost, or another one came first.
+    // Writes the releasing row again: it was lost, or another row came first.
     const struct owned_release *first =
         rt_container_of(owned->releases.next, struct owned_release, link);
     unit_release(owned, first->release->to);
 }
 
-// Assigns a bundle without an owner to the least loaded broker. The questions wait for the row.
+// Assigns a bundle without an owner to the least loaded broker. The requests wait for the row.
 static void assign(struct owned *owned, const struct broker_unit *unit) {
     struct broker_owners *owners = owned->owners;
     int64_t version = unit ? unit->version : 0;
@@ -55,7 +55,8 @@ static void assign(struct owned *owned, const struct broker_unit *unit) {
         (struct broker_unit){.state = BROKER_UNIT_ASSIGNING, .to = chosen->id});
 }
 
-// If the owner is dead, the questions wait until the leader has assigned the bundle to another one.
+// Called with the owner's liveness. If it is dead, the requests wait until the leader has assigned
+// the bundle to another broker.
 static void on_life(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
     owned->asks_life = false;
@@ -72,7 +73,8 @@ void unit_decide(struct owned *owned) {
     const struct broker_unit *unit = broker_units_find(units, owned->name);
     const char *owner = broker_unit_owner(unit);
     if (owned->state == OWNED_HELD || rt_list_is_empty(&owned->waiting)) return;
-    // The table of a broker that is cut off may never name the next owner.
+    // Refers clients to another broker, because the table of a broker that is cut off may never
+    // name the next owner.
     if (owners->is_aside && (!units->is_known || is_self(owners, owner))) return owned_refer(owned);
     if (!rt_timer_is_armed(&owned->timeout))
         rt_timer_after(&owned->timeout, TIMEOUT_MS * RT_NS_PER_MS);
@@ -95,7 +97,7 @@ void unit_decide(struct owned *owned) {
 
 // GIVING UP
 
-// The clients of a bundle that moves wait for the address of its new broker.
+// Reports the bundle's new broker to the clients that wait for its address during a move.
 static void depart(const struct owned *owned, const char *to) {
     struct broker_owners *owners = owned->owners;
     const struct broker_peer *peer = to ? broker_peers_find(&owners->peers, to) : NULL;
@@ -115,7 +117,7 @@ static void given_up(struct owned *owned, const char *to) {
     owners->given_up(owners);
 }
 
-// The topics of a bundle are closed, as a row has demanded.
+// Writes the next row, once the bundle's topics are closed as a releasing row demanded.
 static void release_end(struct broker_owners *owners, const char *name,
                         const struct broker_unit *unit) {
     put(owners, name,
@@ -124,8 +126,8 @@ static void release_end(struct broker_owners *owners, const char *name,
                              .from = unit->from});
 }
 
-// Whether it is no bundle of its namespace any more: the broker that has assigned it did not know
-// that it was split.
+// Returns whether the bundle no longer exists in its namespace: the broker that assigned it did not
+// know that it was split.
 static bool is_obsolete(const struct owned *owned) {
     const struct broker_eviction *own = &owned->eviction;
     const struct broker_bundle_ranges_space *space =
@@ -134,7 +136,7 @@ static bool is_obsolete(const struct owned *owned) {
            !unit_is_being_split(owned->owners, owned);
 }
 
-// The bundle came back while it was given up, or is new.
+// Takes a bundle that is new, or that came back while it was being given up.
 static void take(struct owned *owned) {
     if (owned->state == OWNED_LEAVING) depart(owned, NULL);
     owned_released(owned);
@@ -228,7 +230,7 @@ static bool is_within(const struct owned *part, const struct owned *whole) {
            rt_bytes_equal(part->eviction.space, whole->eviction.space);
 }
 
-// Whether this broker also has a bundle of which this one would have been a part.
+// Returns whether this broker also has a larger bundle that contains this one.
 static bool is_part(const struct owned *part) {
     for (const struct owned *whole = part->owners->items; whole; whole = whole->hh.next) {
         if (is_within(part, whole)) return true;
@@ -244,8 +246,8 @@ static bool has_all_parts(const struct owned *whole) {
     return width == 0;
 }
 
-// The parts have the topics now. Lookups wait until the new bundles were read, or they would find
-// that the former one has no owner.
+// Called when a split bundle is deleted, and the new bundles have its topics. Lookups wait until
+// these were read, or they would find that the former bundle has no owner.
 static void on_deleted(struct broker_owners *owners, const char *name, struct owned *owned,
                        const struct broker_unit *unit) {
     struct rt_bytes space;
@@ -257,7 +259,7 @@ static void on_deleted(struct broker_owners *owners, const char *name, struct ow
     owned_over(owned);
 }
 
-// The bundle has no broker now.
+// Called when the table says that the bundle has no broker.
 static void on_free(struct owned *owned) {
     if (!owned || owned->is_evicting) return;
     if (owned->state == OWNED_HELD && is_part(owned)) return owned_over(owned);
@@ -266,8 +268,8 @@ static void on_free(struct owned *owned) {
     unit_decide(owned);
 }
 
-// The topics stay open if this broker has their real bundle. The row may get lost, so unit_timeout
-// looks again.
+// Gives up a bundle that no longer exists. Its topics stay open if this broker has their real
+// bundle. The row may get lost, so unit_timeout checks again.
 static void abandon_if_obsolete(struct owned *owned) {
     if (!is_obsolete(owned)) return;
     if (!is_part(owned)) return unit_release(owned, NULL);
@@ -275,8 +277,8 @@ static void abandon_if_obsolete(struct owned *owned) {
     broker_units_remove(owned->owners->table.units, owned->name);
 }
 
-// A forced row may have ended a split without removing the rows of its parts: these removals were
-// lost, or the leader has written the row. Parts that are no bundles are given up.
+// Gives up the sub-ranges of `name` that are not bundles. A forced row may have ended a split
+// without removing their rows: these removals were lost, or the leader has written the row.
 static void parts_abandon(struct broker_owners *owners, const char *name) {
     struct rt_bytes space;
     struct broker_range whole;
@@ -291,7 +293,7 @@ static void parts_abandon(struct broker_owners *owners, const char *name) {
     }
 }
 
-// The load manager counts a bundle at its new broker before that reports it.
+// Makes the load manager count a bundle at its new broker, before that broker reports it.
 static void load_move(struct broker_owners *owners, const char *name,
                       const struct broker_unit *unit) {
     struct broker_load_cluster *cluster = &owners->peers.cluster;
@@ -332,8 +334,8 @@ void unit_changed(struct broker_owners *owners, const char *name, const struct b
     if (unit && unit->is_forced) parts_abandon(owners, name);
 }
 
-// Rows that still name this broker may be outdated, so it releases them rather than load their
-// topics. Its row does not count if the leader has written another one.
+// Releases the rows that still name this broker rather than load their topics, since they may be
+// outdated. The releasing row is ignored if the leader has written another one.
 void unit_rejoin(struct broker_owners *owners) {
     for (const struct broker_unit_row *row = owners->table.units->rows; row; row = row->hh.next) {
         const struct broker_unit *unit = &row->unit;
@@ -345,8 +347,9 @@ void unit_rejoin(struct broker_owners *owners) {
     }
 }
 
-// The namespace has other bundles, or none. A bundle that is being split or is to be a part is not
-// among them for a moment. Any other one was split by a broker that did not own it.
+// Called when the namespace's bundles have changed and no longer include this one. It is released,
+// as split by a broker that did not own it, unless a split in progress concerns it: then it is
+// missing only for a moment.
 void unit_rebound(struct owned *owned, bool has_bundles) {
     if (owned->state == OWNED_LOOKING) return owned_over(owned);
     if (owned->state != OWNED_HELD) return;

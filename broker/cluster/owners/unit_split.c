@@ -14,7 +14,8 @@
 #include "runtime/log.h"
 #include "runtime/backoff.h"
 
-// TIMEOUT_MS: for a row to count. ANSWER_MS: after that.
+// TIMEOUT_MS: the wait for a row to take effect. ANSWER_MS: how long the request waits for the
+// split after that.
 enum { TIMEOUT_MS = 10000, ANSWER_MS = 30000 };
 
 struct unit_split {
@@ -104,7 +105,7 @@ static const char *part_name(struct unit_split *split, const char *range) {
                           (const char *)split->space.data, range);
 }
 
-// Ends the split with rows that fit to the bundles of the namespace. NULL: it was deleted.
+// Ends the split with rows that match the namespace's `bundles`, which is NULL if it was deleted.
 static void conclude(struct unit_split *split, const json_t *bundles) {
     struct broker_owners *owners = split->owners;
     const char *range, *id = owners->registration.id;
@@ -218,7 +219,7 @@ static void bounds_get(struct unit_split *split) {
     broker_bundle_ranges_get(&split->owners->bounds, split->space, &split->wait);
 }
 
-// THE PARTS. They have owners before clients can ask for them.
+// THE PARTS: the new bundles get owners before clients can ask for them.
 
 static void parts_check(struct unit_split *split, bool writes) {
     struct broker_owners *owners = split->owners;
@@ -245,7 +246,7 @@ static void split_fire(struct rt_timer *timer) {
     parts_check(split, true);
 }
 
-// The split itself goes on, unless its row was lost.
+// Times out the request. The split itself goes on, unless its row was lost.
 static void timeout_fire(struct rt_timer *timer) {
     struct unit_split *split = rt_container_of(timer, struct unit_split, timeout);
     if (split->parts)

@@ -1,14 +1,14 @@
-// With an ownership table, the leader acts for brokers that do not: it gives bundles of dead
-// brokers to others, ends changes that got stuck, and removes rows that mean nothing any more. Such
-// rows are forced: brokers accept them whatever the row before was.
+// With an ownership table, the leader steps in for brokers that fail to act: it gives bundles of
+// dead brokers to others, ends changes that got stuck, and removes obsolete rows. Such rows are
+// forced: brokers accept them whatever the row before was.
 #include <string.h>
 
 #include "broker/cluster/owners/owners_internal.h"
 #include "runtime/log.h"
 
-// STRIKES: a broker whose session has ended registers again within a moment, unless it is dead.
-// TRUST_MS: when the metadata service was away, other brokers may have lost their sessions, too.
-// STRIKE_INTERVAL_MS: between two strikes.
+// STRIKES: how often a broker must be found missing, since a live one registers again soon after
+// its session ends. TRUST_MS: the wait after an outage of the metadata service, in which other
+// brokers may have lost their sessions too. STRIKE_INTERVAL_MS: between two strikes.
 enum {
     TICK_MS = 300,
     STRIKE_INTERVAL_MS = 100,
@@ -34,7 +34,8 @@ static bool is_same(const char *a, const char *b) {
     return a && b && strcmp(a, b) == 0;
 }
 
-// The former owner is the source of the new row, and closes the topics if it still lives.
+// Writes a forced row for the bundle. It names the former owner as the source, which closes the
+// topics if it is still alive.
 static void override(struct broker_owners *owners, const struct broker_unit_row *row) {
     const struct broker_unit *unit = &row->unit;
     struct broker_load_bundle *bundle = broker_load_bundle_get(&owners->peers.cluster, row->name);

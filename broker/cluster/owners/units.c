@@ -14,7 +14,8 @@ static bool leads_now(const struct broker_owners *owners) {
     return !owners->is_aside && owners->peers.is_known && broker_peers_lead(&owners->peers);
 }
 
-// The question waits while there is no leader: peers_changed asks again.
+// Replies with the leader's address. Without a leader the request waits, and peers_changed retries
+// it.
 static void ask_leader(struct broker_ask *ask) {
     struct broker_owners *owners = ask->owners;
     const struct broker_peer *leader = broker_peers_leader(&owners->peers);
@@ -36,7 +37,7 @@ static void on_closed(struct broker_eviction *eviction) {
     owners_part_closed(owners);
 }
 
-// Another broker leads and serves these topics now.
+// Closes the leader's topics, because another broker leads and serves them now.
 static void topics_close(struct broker_owners *owners) {
     for (unsigned i = 0; i < BROKER_LEADER_TOPICS; i++) {
         struct closing *closing = RT_NEW(struct closing);

@@ -1,6 +1,6 @@
 #include "broker/cluster/placement/averages.h"
 
-// A bundle without samples counts as this much, each way.
+// The traffic assumed for a bundle without samples, in each direction.
 #define UNKNOWN_MESSAGES 50
 #define UNKNOWN_BYTES 50000
 

@@ -6,7 +6,8 @@
 #include "broker/cluster/placement/weights.h"
 #include "broker/cluster/placement/work.h"
 
-// A promise that was not kept for so long is forgotten: the broker may have refused the bundle.
+// A bundle's promise to a broker is forgotten after this time, because the broker may have refused
+// the bundle.
 #define PROMISE_NS (UINT64_C(30) * 1000000000)
 
 const char *const broker_load_resources[BROKER_LOAD_RESOURCES] = {"cpu", "memory", "directMemory",
@@ -199,14 +200,15 @@ void broker_load_traffic_read(const json_t *object, struct broker_load_traffic *
         number_of(object, "msgThroughputIn"), number_of(object, "msgThroughputOut")};
 }
 
-// A broker reports a bundle. It may have been promised to another broker after the report was
-// written.
+// Called when a broker reports a bundle, which may have been promised to another broker after the
+// report was written.
 static void bundle_seen(struct broker_load_bundle *bundle, struct broker_load_member *at,
                         uint64_t now_ns) {
     bool is_elsewhere = bundle->is_promised && bundle->at != at;
     bundle->seen_by = at;
     if (is_elsewhere && now_ns - bundle->promised_ns < PROMISE_NS) return;
-    // Another broker may have been the leader and moved it. Then it has to stay for a while, too.
+    // Records the move, which another broker may have made as the leader, so that the bundle stays
+    // for a while then too.
     if (bundle->at != at && (bundle->at || bundle->was_given_up)) {
         bundle->moved_ns = now_ns;
         bundle->holder = at;
@@ -227,7 +229,7 @@ void broker_load_cluster_sample(struct broker_load_cluster *cluster) {
     }
 }
 
-// Cuts are taken up to the first one that is out of order.
+// Reads a bundle's work and its cuts, up to the first cut that is out of order.
 static void work_read(const json_t *object, struct broker_load_stats *stats) {
     const json_t *cuts = json_object_get(object, BROKER_LOAD_CUTS_FIELD);
     json_int_t last_at = 0, last_below = 0;

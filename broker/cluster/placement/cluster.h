@@ -53,7 +53,7 @@ struct broker_load_stats {  // of a bundle
     unsigned cut_count;
 };
 
-// The work per second that the load manager reckons with.
+// The work per second that the load manager assumes.
 struct broker_load_weight {
     double now, lasting;  // the second is a mean over about a minute
     unsigned samples;     // in `lasting`
@@ -146,12 +146,12 @@ struct broker_load_cluster {
 };
 
 void broker_load_cluster_fini(struct broker_load_cluster *cluster);
-// A broker has written a new report.
+// Called when a broker has written a new load report.
 void broker_load_cluster_report(struct broker_load_cluster *cluster, const char *id,
                                 const json_t *report, uint64_t now_ns);
-// The same without a report: nothing is known of its load yet.
+// Adds a broker that has no load report yet.
 void broker_load_cluster_join(struct broker_load_cluster *cluster, const char *id);
-// A broker has left. Its bundles are at no broker until they are assigned.
+// Called when a broker has left. Its bundles have no broker until they are assigned.
 void broker_load_cluster_leave(struct broker_load_cluster *cluster, const char *id,
                                uint64_t now_ns);
 // Adds the load that was reported last to the means of all bundles. Call it once a minute.
@@ -172,7 +172,8 @@ void broker_load_bundle_free(struct broker_load_bundle *bundle, uint64_t now_ns)
 // as in Pulsar, so that many new bundles do not gather on one broker.
 double broker_load_bundle_rate(const struct broker_load_bundle *bundle);
 
-// The largest share that is used of any resource, times the weight of that resource.
+// Returns the highest weighted usage of any resource: the fraction in use times that resource's
+// weight.
 double broker_load_usage_of(const struct broker_load_usage *usage,
                             const struct broker_load_settings *settings);
 double broker_load_usage(const struct broker_load_member *member,

@@ -36,8 +36,8 @@ bool broker_isolation_is_primary(const struct broker_isolation *isolation, const
 // Whether secondary brokers serve the namespaces, too.
 bool broker_isolation_fails_over(const struct broker_isolation_policy *policy, unsigned primaries);
 
-// For single patterns that are not used often. An invalid pattern matches nothing; `why` says what
-// is wrong.
+// These take a single pattern, and are for infrequent use. An invalid pattern matches nothing;
+// `why` says what is wrong.
 bool broker_isolation_is_pattern(const char *pattern, struct rt_why *why);
 bool broker_isolation_matches(const char *pattern, struct rt_bytes name);
 

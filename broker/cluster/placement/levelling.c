@@ -19,8 +19,8 @@
 #define TOPIC_WORK 0.1
 #define BUSY 10.0  // mean of the brokers from which bundles are split
 
-// Values of `uneven` in the trend: from which a plan is made, the same for calm shares, and after a
-// plan that had no room for all moves.
+// Values of the trend's `uneven`: a plan is made from ROUNDS on or, for calm shares, from
+// CALM_ROUNDS on. UNFINISHED is set after a plan that could not hold all moves.
 enum { ROUNDS = 3, CALM_ROUNDS = 60, UNFINISHED = CALM_ROUNDS + 1, SPLITS_MAX = 10 };
 
 struct levelling {
@@ -71,8 +71,8 @@ static void shares_count(struct levelling *self) {
         member->has.is_empty = member->has.share < EMPTY;
 }
 
-// Brokers that isolation policies keep far above the mean have more noise, so their gap counts
-// less.
+// Returns whether the two brokers' shares differ by at least `least`. The threshold is scaled up
+// for brokers that isolation policies keep far above the mean, because they have more noise.
 static bool is_gap(const struct broker_load_member *from, const struct broker_load_member *to,
                    double least) {
     double level = (from->has.share + to->has.share) / 2;
@@ -162,7 +162,7 @@ static void moves_plan(struct levelling *self) {
 
 // SPLITS narrow the gaps that the planned moves would leave.
 
-// `moves` are no longer part of the plan.
+// Returns the bundle's broker after `moves`, which are no longer part of the plan.
 static struct broker_load_member *place_after(const struct broker_load_bundle *bundle,
                                               const struct broker_load_move *moves, size_t count) {
     for (size_t i = 0; i < count; i++) {
@@ -171,7 +171,7 @@ static struct broker_load_member *place_after(const struct broker_load_bundle *b
     return bundle->at;
 }
 
-// Returns the poorest broker that is far below `from` and may have a part of the bundle.
+// Returns the least loaded broker that is far below `from` and may have a piece of the bundle.
 static struct broker_load_member *recipient_of(struct levelling *self,
                                                const struct broker_load_bundle *bundle,
                                                const struct broker_load_member *from) {
@@ -196,7 +196,7 @@ static size_t room_of(const struct broker_load_plan *plan, const struct broker_l
     return count < most ? most - count : 0;
 }
 
-// Of the small bundles of a broker, one is enough.
+// Plans a split of the bundle if that helps. At most one of a broker's small bundles is split.
 static void split_plan(struct levelling *self, struct broker_load_bundle *bundle,
                        struct broker_load_member *from) {
     struct broker_load_plan *plan = self->plan;
@@ -217,7 +217,7 @@ static void split_plan(struct levelling *self, struct broker_load_bundle *bundle
     help_count(self, from, to, WORTHWHILE);
 }
 
-// The splits replace the moves: the parts are spread better than whole bundles.
+// Plans splits in place of the moves, because smaller bundles can be spread better.
 static void splits_plan(struct levelling *self) {
     struct broker_load_plan *plan = self->plan;
     struct broker_load_bundle *bundle = plan->cluster->bundles;

@@ -4,8 +4,8 @@
 
 #include "broker/cluster/placement/weights.h"
 
-// The search for each move looks at all bundles. LOOKS_MAX limits the time of a plan, in which the
-// loop does nothing else, to about a second.
+// The search for each move looks at all bundles. LOOKS_MAX limits planning, which blocks the loop,
+// to about a second.
 enum { MOVES_MIN = 8, PART_OF_ALL = 10, LOOKS_MAX = 4000000 };
 
 uint64_t broker_load_last_join(const struct broker_load_cluster *cluster) {
@@ -53,16 +53,16 @@ static bool is_listed(const char *list, const struct broker_load_bundle *bundle)
     return false;
 }
 
-// Namespaces in which each broker has topics of its own, for health checks:
-// pulsar/CLUSTER/HOST:PORT and pulsar/HOST:PORT.
+// Returns whether the bundle is in a broker's own namespace for health checks:
+// pulsar/CLUSTER/HOST:PORT or pulsar/HOST:PORT.
 static bool is_private(const struct broker_load_bundle *bundle) {
     static const char tenant[] = "pulsar/";
     return strncmp(bundle->name, tenant, strlen(tenant)) == 0 &&
            memchr(bundle->name, ':', bundle->namespace_size);
 }
 
-// Bundles of one anti-affinity group move one after the other, since the plan does not count where
-// they will be.
+// Returns whether the plan already moves a bundle of the same anti-affinity group. Such bundles
+// move one at a time, since the plan does not count where they will be.
 static bool is_group_planned(const struct broker_load_plan *plan,
                              const struct broker_load_bundle *bundle) {
     const char *group = bundle->space->group;
@@ -89,8 +89,9 @@ bool broker_load_may_move(const struct broker_load_plan *plan,
     return !is_held(plan, bundle) && is_movable(plan, bundle);
 }
 
-// A move is corrected only for a broker that has joined since, or once its effect was measured. A
-// broker that is empty because moves to it fail ends no hold.
+// Returns whether a recently moved bundle may move again, to a new or empty broker: only if a
+// broker has joined since the move, or once its effect was measured. A broker that is empty because
+// moves to it fail does not count.
 static bool hold_yields(const struct broker_load_plan *plan,
                         const struct broker_load_bundle *bundle,
                         const struct broker_load_member *to) {
@@ -118,8 +119,8 @@ static bool keeps_apart(const struct broker_load_plan *plan,
     return broker_load_apart_compare(to, bundle->at) <= 0;
 }
 
-// With Pulsar's extensible load manager a broker is registered some time before it can take
-// bundles. Its first load report shows that it can.
+// Returns whether the bundle may move to this broker. With Pulsar's extensible load manager a
+// broker can take bundles only after its first load report, some time after it registers.
 bool broker_load_may_get(const struct broker_load_plan *plan,
                          const struct broker_load_bundle *bundle, struct broker_load_member *to) {
     double usage = broker_load_usage(to, plan->settings);

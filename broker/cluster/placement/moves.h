@@ -18,7 +18,8 @@ struct broker_load_plan {
     const struct broker_load_rules *rules;
     uint64_t now_ns;
     struct rt_arena *arena;
-    // Returns how many bundles a namespace has, also without an owner; 0: unknown. May be NULL.
+    // Returns how many bundles a namespace has, including those without an owner, or 0 if that is
+    // unknown. May be NULL.
     size_t (*bundles_of)(void *context, const char *space);
     void *context;
 
@@ -47,7 +48,8 @@ void broker_load_plan_add(struct broker_load_plan *plan, struct broker_load_bund
 // themselves never move.
 bool broker_load_may_move(const struct broker_load_plan *plan,
                           const struct broker_load_bundle *bundle);
-// The same for levelling, where a hold yields to a new or empty broker.
+// Like broker_load_may_move, for levelling: within its grace period a bundle may still move to a
+// new or empty broker.
 bool broker_load_may_move_to(const struct broker_load_plan *plan,
                              const struct broker_load_bundle *bundle,
                              const struct broker_load_member *to);

@@ -38,7 +38,7 @@ static bool is_overloaded(const struct order *order, const struct broker_load_me
            usage > order->least_usage + order->settings->threshold;
 }
 
-// Below 0: `a` is the better place.
+// Compares two brokers for the bundle. The result is negative if `a` is the better one.
 static int member_compare(const struct order *order, const struct broker_load_member *a,
                           const struct broker_load_member *b) {
     const struct broker_load_settings *settings = order->settings;

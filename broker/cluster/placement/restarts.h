@@ -10,7 +10,7 @@
 // Sets `short_lives` and `is_waiting` of a new member.
 void broker_load_restarts_recall(struct broker_load_cluster *cluster,
                                  struct broker_load_member *member);
-// Call it before a member is freed.
+// Records a member's departure. Call it before the member is freed.
 void broker_load_restarts_note(struct broker_load_cluster *cluster,
                                const struct broker_load_member *member, uint64_t now_ns);
 // Lets brokers join that have reported and waited long enough, and forgets long absent ones.

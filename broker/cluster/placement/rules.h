@@ -42,7 +42,7 @@ static inline bool broker_load_suits(const struct broker_load_rules *rules,
 void broker_load_apart_count(const struct broker_load_rules *rules,
                              const struct broker_load_cluster *cluster,
                              const struct broker_load_bundle *bundle);
-// Below 0: the bundle is better kept apart from its group at `a` than at `b`.
+// Returns a negative number if the bundle is better kept apart from its group at `a` than at `b`.
 int broker_load_apart_compare(const struct broker_load_member *a,
                               const struct broker_load_member *b);
 

@@ -101,8 +101,9 @@ void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
     broker_load_bundle_promise(move->bundle, move->to, now_ns);
 }
 
-// A new broker may not be reachable yet, for example before its name resolves. It then counts as
-// joining a little later, so that the holds of the failed moves yield to it.
+// Undoes a failed move. A new broker may not be reachable yet, for example before its name
+// resolves. It then counts as joining a little later, so that the bundles can move to it again
+// within their grace period.
 void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from,
                            struct broker_load_member *to, uint64_t now_ns) {
     bundle->is_promised = false;

@@ -58,12 +58,13 @@ size_t broker_load_find_splits(const struct broker_load_cluster *cluster,
 
 // CUTS
 
-// The fraction of the work below a cut. The end of the bundle follows the last one.
+// Returns the fraction of the work below cut `index`. The index after the last cut stands for the
+// end of the bundle.
 static double below_of(const struct broker_load_cut *cuts, unsigned count, unsigned index) {
     return index < count ? (double)cuts[index].below : 1;
 }
 
-// Bundles are never joined again, so no cut is made for a part with next to no work.
+// Makes no cut that leaves a piece with almost no work, because bundles are never merged again.
 bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load_grain grain,
                              size_t count_max) {
     const struct broker_load_stats *stats = &split->bundle->stats;
@@ -83,7 +84,8 @@ bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load
 
 // SPLITS UNDER WAY
 
-// The topics stay open, so a part settles with its first measurement, or with the whole.
+// Adds one of the new bundles of a split. The topics stay open, so its weight counts as settled
+// with its first measurement, or when that of the whole bundle would have.
 static void part_expect(struct broker_load_cluster *cluster, const struct broker_load_bundle *whole,
                         const uint32_t range[2], double width, double fraction, uint64_t now_ns) {
     struct rt_arena arena = {0};

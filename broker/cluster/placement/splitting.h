@@ -33,8 +33,8 @@ struct broker_load_grain {  // fractions of the bundle's work
 bool broker_load_cuts_choose(struct broker_load_split *split, struct broker_load_grain grain,
                              size_t count_max);
 
-// A planned split is carried out. Its parts are promised to the bundle's broker, with their parts
-// of its weight.
+// Called when a planned split is carried out. The new bundles are promised to the bundle's broker,
+// each with its share of the weight.
 void broker_load_split_begin(struct broker_load_cluster *cluster,
                              const struct broker_load_split *split, uint64_t now_ns);
 // Returns whether a split has begun that the reports do not show yet. Gives up after 15 s.

@@ -1,6 +1,7 @@
-// The work that the load manager reckons with. It follows the reports, except after a move: the new
-// broker reports too little until the clients are back, and too much while topics read their logs
-// and clients catch up. The bundle keeps its weight until that has left the measurements. Pure.
+// The work that the load manager assumes for a bundle. It follows the reports, except after a move:
+// the new broker reports too little until the clients are back, and too much while topics read
+// their logs and clients catch up. The bundle keeps its weight until the measurements no longer
+// show these effects. Pure.
 #ifndef GEMINGA_BROKER_CLUSTER_PLACEMENT_WEIGHTS_H
 #define GEMINGA_BROKER_CLUSTER_PLACEMENT_WEIGHTS_H
 

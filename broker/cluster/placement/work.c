@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-// Between two cuts there is a single topic, or at most this part of the bundle's or of the broker's
-// work, whichever is more.
+// Between two cuts there is a single topic, or at most 1/PART_OF_BUNDLE of the bundle's work or
+// 1/PART_OF_BROKER of the broker's, whichever is more.
 enum { PART_OF_BUNDLE = (BROKER_LOAD_CUTS + 1) / 2, PART_OF_BROKER = 32 };
 
 double broker_load_meter_read(struct broker_load_meter *meter, double sum) {
@@ -18,7 +18,7 @@ static int spot_compare(const void *a, const void *b) {
     return (x->hash > y->hash) - (x->hash < y->hash);
 }
 
-// Returns how many of the spots belong to the first bundle.
+// Sets the cuts of the first bundle in `spots`, and returns how many spots belong to it.
 static size_t cuts_find(const struct broker_load_spot *spots, size_t count, double least,
                         struct broker_load_stats *stats) {
     double most = stats->work / PART_OF_BUNDLE > least ? stats->work / PART_OF_BUNDLE : least;

@@ -10,7 +10,7 @@
 
 struct broker_unit_channel;
 
-// Becomes the log of `units`.
+// Opens the channel, which becomes the log of `units`.
 struct broker_unit_channel *broker_unit_channel_open(struct client *client,
                                                      struct broker_units *units);
 void broker_unit_channel_close(struct broker_unit_channel *channel, struct rt_task *closed);

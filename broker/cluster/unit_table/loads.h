@@ -17,11 +17,12 @@
 // `smoothed`: the usage of the broker, 0 to 1, with its history.
 json_t *broker_unit_load_of(const json_t *report, double smoothed, json_int_t now_ms);
 json_t *broker_unit_top_of(const json_t *report);
-// `load`, `top`: NULL: not known.
+// `load` and `top` are NULL if they are not known.
 json_t *broker_unit_report_of(const json_t *load, const json_t *top);
 
 struct broker_unit_loads_owner {
-    // A broker has reported its load. Borrows both for the call, and may change the report.
+    // Called when a broker has reported its load. The callback borrows both arguments, and may
+    // change the report.
     void (*taken)(struct broker_unit_loads_owner *owner, const char *id, json_t *report);
 };
 

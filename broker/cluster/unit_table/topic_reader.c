@@ -21,7 +21,7 @@ struct topic_reader {
     struct rt_task ended, *closed;
 };
 
-// A topic that is not persistent has nothing to read from the time before.
+// Returns whether the topic is persistent. Otherwise it has no earlier messages to read.
 static bool is_stored(const struct topic_reader *reader) {
     return rt_bytes_starts_with(rt_bytes_of(reader->topic), RT_BYTES_LITERAL("persistent:"));
 }

@@ -11,7 +11,8 @@
 struct topic_reader;
 
 struct topic_reader_owner {
-    // The topic is read from its beginning. This happens again if it was lost.
+    // Called when the reader starts at the beginning of the topic. This happens again if the topic
+    // was lost.
     void (*began)(struct topic_reader_owner *owner);
     void (*taken)(struct topic_reader_owner *owner, const char *key, struct rt_bytes value);
     void (*caught_up)(struct topic_reader_owner *owner);

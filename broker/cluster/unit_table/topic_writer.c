@@ -121,7 +121,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     outbox_send(writer);
 }
 
-// The topic was deleted, for example.
+// Called when the producer was closed, for example because the topic was deleted.
 static void on_lost(struct client_producer_owner *owner, client_result result, const char *why) {
     struct topic_writer *writer = rt_container_of(owner, struct topic_writer, owner);
     (void)result;
@@ -131,8 +131,8 @@ static void on_lost(struct client_producer_owner *owner, client_result result, c
     producer_end(writer);
 }
 
-// Without a schema: Pulsar's releases have different ones for these topics, and read JSON that
-// names none.
+// Opens the producer without a schema: Pulsar's releases have different schemas for these topics,
+// and read JSON that names none.
 static void producer_open(struct rt_timer *timer) {
     struct topic_writer *writer = rt_container_of(timer, struct topic_writer, retry);
     const struct client_producer_options options = {.topic = writer->topic, .no_batching = true};

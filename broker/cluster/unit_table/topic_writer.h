@@ -13,8 +13,8 @@ struct topic_writer;
 // Borrows `topic`.
 struct topic_writer *topic_writer_open(struct rt_loop *loop, struct client *client,
                                        const char *topic);
-// `value`: empty: the key is removed. Borrows both for the call. A message that could not be stored
-// for half a minute is dropped, which is logged.
+// Sends a message; an empty `value` removes the key. Borrows both for the call. A message that
+// could not be stored for half a minute is dropped and logged.
 void topic_writer_send(struct topic_writer *writer, const char *key, struct rt_bytes value);
 void topic_writer_close(struct topic_writer *writer, struct rt_task *closed);
 

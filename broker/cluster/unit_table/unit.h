@@ -31,11 +31,12 @@ struct broker_unit {
     int64_t at_ms;          // wall clock
 };
 
-// RT_EINVAL: not a row. The unit borrows from `record`.
+// Parses a row. Fails with RT_EINVAL if `record` is not one. The unit borrows from `record`.
 rt_err broker_unit_read(const json_t *record, struct broker_unit *unit);
 void broker_unit_print(const struct broker_unit *unit, struct rt_buf *text);
 
-// Whether a row replaces the former one. NULL: there is none, or the row is removed.
+// Returns whether the row `next` replaces `former`. `former` is NULL if there is none, and `next`
+// is NULL for a removal.
 bool broker_unit_follows(const struct broker_unit *former, const struct broker_unit *next);
 
 // Returns the broker that serves the bundle or is about to; NULL: none.

@@ -14,14 +14,14 @@ struct broker_units;
 
 // Where rows are written; channel.h has the topic that all brokers share.
 struct broker_unit_log {
-    // `value`: empty: removes the row. Borrows both for the call. A row that is lost is written
-    // again when a broker misses it.
+    // Writes a row; an empty `value` removes it. Borrows both for the call. A row that is lost is
+    // written again when a broker misses it.
     void (*append)(struct broker_unit_log *log, const char *name, struct rt_bytes value);
 };
 
 struct broker_units_owner {
-    // A row was accepted. `unit`: NULL: it was removed. When the table was read for the first time,
-    // this is called for all its rows.
+    // Called when a row was accepted; `unit` is NULL if it was removed. After the first read of the
+    // table, this is called for all its rows.
     void (*changed)(struct broker_units_owner *owner, const char *name,
                     const struct broker_unit *unit);
     void (*known)(struct broker_units_owner *owner);  // after that
@@ -53,7 +53,7 @@ const struct broker_unit *broker_units_find(const struct broker_units *units, co
 void broker_units_put(struct broker_units *units, const char *name, struct broker_unit *unit);
 void broker_units_remove(struct broker_units *units, const char *name);
 
-// Takes a row into a table that is only its rows. Returns false if it does not count.
+// Applies a row to a bare table of rows. Returns false if the row is not accepted.
 bool broker_unit_rows_take(struct broker_unit_row **rows, const char *name, struct rt_bytes value);
 void broker_unit_rows_free(struct broker_unit_row **rows);
 

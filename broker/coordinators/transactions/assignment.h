@@ -17,7 +17,7 @@ struct txn_assigned {
     char text[BROKER_COORDINATOR_NAME_SIZE];
     struct broker_name name;  // borrows `text`
 };
-// The partition that decides about this coordinator.
+// Gives the partition whose owner runs this coordinator.
 void txn_assigned_topic(uint64_t coordinator, struct txn_assigned *assigned);
 
 #endif

@@ -5,8 +5,8 @@
 
 #include "runtime/backoff.h"
 
-// ANSWERED_MS: clients wait longer than this for an answer. GIVEN_UP_MS: by default they do not
-// wait longer than this.
+// A client is still waiting for its reply within ANSWERED_MS, and by default has given up after
+// GIVEN_UP_MS.
 enum { TRIM_MS = 300000, ANSWERED_MS = 4000, GIVEN_UP_MS = 30000 };
 static const uint64_t timeout_max_ms = UINT64_C(1) << 40;  // 35 years
 
@@ -105,8 +105,8 @@ static void run_free(struct txn_run *run) {
 
 static void held_begin(struct txn_coordinator *self);
 
-// The record COMMITTED or ABORTED is stored. Its acknowledgement is the last one: without it, the
-// transaction would seem to be open again.
+// Called when the record COMMITTED or ABORTED is stored. Acknowledges the transaction's records,
+// that one last: without it, the transaction would seem to be open again.
 static void txn_finish(struct txn_coordinator *self, struct txn *txn) {
     uint64_t now_ms = wall_ms(self);
     unsigned bucket = 0;
@@ -150,7 +150,7 @@ static void on_told(struct txn_notice *notice) {
     if (--run->left == 0) run_finish(run);
 }
 
-// The record COMMITTING or ABORTING is stored.
+// Called when the record COMMITTING or ABORTING is stored. Tells the participants the outcome.
 static void run_tell(struct txn_run *run) {
     const struct txn_coordinator *self = run->owner;
     struct txn_participant *participant, *next;
@@ -179,7 +179,7 @@ static void on_target_stored(struct txn_append *append) {
     run_tell(txn_table_find(&change->owner->table, change->sequence)->run);
 }
 
-// Returns false if the record cannot be stored now.
+// Begins to commit or abort the transaction. Returns false if the record cannot be stored now.
 static bool run_end(struct txn_run *run, enum txn_status target) {
     struct txn_record record = {.kind = TXN_RECORD_UPDATE,
                                 .sequence = run->txn->sequence,
@@ -204,7 +204,7 @@ static void timeout_start(struct txn_run *run) {
     const struct txn *txn = run->txn;
     uint64_t now_ms = wall_ms(run->owner);
     uint64_t timeout_ms = txn->timeout_ms < timeout_max_ms ? txn->timeout_ms : timeout_max_ms;
-    // The clock of the former coordinator may be ahead.
+    // Caps the start time, because the clock of the former coordinator may be ahead.
     uint64_t start_ms = txn->start_ms < now_ms ? txn->start_ms : now_ms;
     uint64_t end_ms = run->must_abort ? 0 : start_ms + timeout_ms;
     rt_timer_after(&run->timer, end_ms > now_ms ? (end_ms - now_ms) * RT_NS_PER_MS : 0);
@@ -376,8 +376,9 @@ static bool is_late(const struct txn_coordinator *self, const struct txn_request
            (request->is_wanted && !request->is_wanted(request));
 }
 
-// A client that has given up gets no transaction: it would not end it, and until the time-out the
-// transaction would keep other clients from beginning one.
+// Returns the first held request whose client still waits, and fails the earlier ones. A client
+// that has given up would not end its transaction, which would keep other clients from beginning
+// one until the timeout.
 static struct txn_request *held_first(struct txn_coordinator *self) {
     while (!rt_list_is_empty(&self->held)) {
         struct txn_request *request = rt_container_of(self->held.next, struct txn_request, link);
@@ -388,7 +389,7 @@ static struct txn_request *held_first(struct txn_coordinator *self) {
     return NULL;
 }
 
-// A transaction has ended, so one that waits because of the limit can begin.
+// Begins the transactions that wait because of the limit. Called when a transaction has ended.
 static void held_begin(struct txn_coordinator *self) {
     struct txn_request *request;
     while (!is_full(self) && (request = held_first(self)) != NULL) {
@@ -439,9 +440,9 @@ static void end(struct txn_coordinator *self, struct txn_run *run, struct txn_re
     rt_list_push_back(&run->waiters, &request->link);
 }
 
-// The client repeats END_TXN if the answer to the first one was lost. It was not lost if the client
-// still has the same connection: then this is a second attempt to end the transaction, which gets
-// Pulsar's answer.
+// Returns the reply to END_TXN for a transaction that has ended. A client retries if the first
+// reply was lost. If it still has the same connection, that reply was not lost: then this is a
+// second attempt to end the transaction, which gets Pulsar's reply.
 static enum txn_result repeated_end(const struct txn_coordinator *self,
                                     const struct txn_request *request) {
     const struct txn_outcome *outcome = txn_table_outcome(&self->table, request->sequence);
@@ -455,8 +456,9 @@ static void on_absence_proven(struct txn_append *append) {
     change_answer(rt_container_of(append, const struct change, append), TXN_UNKNOWN);
 }
 
-// A topic aborts a transaction that is unknown here. But another broker may have taken the log over
-// and begun it. So the answer waits for a record without effect, which a fenced log refuses.
+// Stores a record without effect, which a fenced log refuses, before replying that the transaction
+// is unknown. A topic aborts an unknown transaction, but another broker may have taken the log over
+// and begun it.
 static void absence_prove(struct txn_coordinator *self, struct txn_request *request) {
     struct txn_record record = {.kind = TXN_RECORD_ADD_PARTITION, .sequence = request->sequence};
     if (!change_store(self, &record, request, on_absence_proven))

@@ -38,7 +38,8 @@ enum txn_result {
 struct txn_request {
     enum txn_request_kind kind;
     void (*done)(struct txn_request *request, enum txn_result result);
-    // Whether the client still waits for the answer. Asked before a transaction is created late.
+    // Returns whether the client still waits for the reply. Called before a delayed transaction is
+    // created.
     bool (*is_wanted)(const struct txn_request *request);
     uint64_t sequence;  // of the transaction; result of TXN_BEGIN
     uint64_t client;    // number of the client's connection; 0: none
@@ -74,7 +75,8 @@ struct txn_counts {
 struct txn_coordinator;
 struct txn_coordinator_events {
     void (*ready)(struct txn_coordinator *coordinator);
-    // Its log could not be opened or was lost. The owner closes the coordinator.
+    // Called when the coordinator's log could not be opened or was lost. The owner closes the
+    // coordinator.
     void (*failed)(struct txn_coordinator *coordinator, rt_err err, const char *why);
 };
 
@@ -114,8 +116,8 @@ void txn_coordinator_ask(struct txn_coordinator *self, struct txn_request *reque
 // Requests end with TXN_NO_COORDINATOR. The memory belongs to the caller again when `closed` runs.
 void txn_coordinator_close(struct txn_coordinator *self, struct rt_task *closed);
 
-// Why a participant of the transaction has not confirmed its end; NULL: all have, or it was not
-// asked yet. `participant` is set to that participant.
+// Returns why a participant has not confirmed the transaction's end, and sets `participant` to it.
+// Returns NULL if all have confirmed, or it was not asked yet.
 const char *txn_coordinator_trouble(const struct txn *txn,
                                     const struct txn_participant **participant);
 

@@ -81,7 +81,8 @@ static struct txn_seat *seat_get(struct txn_coordinators *self, uint64_t id) {
     return seat;
 }
 
-// Tries again later, without end: open transactions need their coordinator.
+// Fails the waiting requests and retries later, without limit, because open transactions need their
+// coordinator.
 static void seat_again(struct txn_seat *seat) {
     seat->failures++;
     waiting_end(seat, TXN_NO_COORDINATOR);
@@ -122,7 +123,7 @@ static void on_failed(struct txn_coordinator *coordinator, rt_err err, const cha
     struct txn_seat *seat = rt_container_of(coordinator, struct txn_seat, coordinator);
     bool is_unused = err == RT_ENOTFOUND && !coordinator->options.creates;
     seat->creates = is_unused && !rt_list_is_empty(&seat->waiting);
-    // This coordinator has no log yet: it is loaded again for its first client.
+    // Unloads a coordinator that has no log yet. It is loaded again for its first client.
     seat->is_evicted |= is_unused && !seat->creates;
     if (!is_unused) {
         snprintf(seat->trouble, sizeof(seat->trouble), "%s", why);
@@ -291,7 +292,8 @@ void txn_coordinators_evict(struct txn_coordinators *self, struct txn_eviction *
     }
 }
 
-// Clusters that were created by other releases may lack the record of the coordinators.
+// Called after creating the record of the coordinators, which clusters created by other releases
+// may lack.
 static void on_assignment(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_EEXIST && err != RT_ECANCELED)
         rt_log_warn("broker", "cannot create transaction coordinators err=%s", rt_err_name(err));
@@ -416,7 +418,7 @@ void txn_coordinators_set_carrier(struct txn_coordinators *self,
     txn_remote_set_carrier(self->remote, carrier);
 }
 
-// Requests of clients may come until now. They are refused.
+// Frees the coordinators. Until this point, clients' requests may still arrive, and are refused.
 static void gone_run(struct rt_task *task) {
     struct txn_coordinators *self = rt_container_of(task, struct txn_coordinators, gone);
     self->options.topics->coordinators = NULL;

@@ -28,7 +28,7 @@ struct txn_seat {
     struct txn_coordinators *all;
     struct txn_coordinator coordinator;  // valid if is_open
     bool is_open;
-    // Why the coordinator is not open, for people; empty: nothing has failed.
+    // A human-readable reason why the coordinator is not open; empty if nothing has failed.
     char trouble[200];
 
     bool creates, is_closing, is_evicted, is_checking;  // private from here
@@ -44,17 +44,18 @@ struct txn_seat {
 };
 
 struct txn_coordinators *txn_coordinators_new(const struct txn_coordinators_options *options);
-// Clients can reach this broker at these addresses now; url_tls NULL: none. The coordinators use
-// them, too, to find the brokers of topics.
+// Called when clients can reach this broker at these addresses; `url_tls` may be NULL. The
+// coordinators also use them to find the brokers of topics.
 void txn_coordinators_start(struct txn_coordinators *self, const char *url, const char *url_tls);
-// In the same turn, if they are not to use these addresses.
+// Makes the coordinators use `carrier` instead of these addresses. Call it in the same turn as
+// txn_coordinators_start.
 void txn_coordinators_set_carrier(struct txn_coordinators *self, const struct txn_carrier *carrier);
 
 // TXN_CONNECT loads the coordinator if this broker owns it.
 void txn_coordinators_ask(struct txn_coordinators *self, uint64_t coordinator,
                           struct txn_request *request);
 
-// This broker has become the owner of a bundle.
+// Loads the coordinators of a bundle. Called when this broker has become its owner.
 void txn_coordinators_load(struct txn_coordinators *self, struct rt_bytes space,
                            const struct broker_range *range);
 // Closes the coordinators of a bundle, then calls `done`, perhaps at once.
@@ -67,8 +68,8 @@ struct txn_eviction {
 };
 void txn_coordinators_evict(struct txn_coordinators *self, struct txn_eviction *eviction);
 
-// Reads the meter of each coordinator's requests for the load manager. `name` is the partition that
-// decides about the coordinator.
+// Reads the meter of each coordinator's requests for the load manager. `name` is the partition
+// whose owner runs the coordinator.
 void txn_coordinators_measure(struct txn_coordinators *self,
                               void (*add)(void *context, const struct broker_name *name,
                                           double work),

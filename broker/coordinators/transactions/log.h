@@ -16,11 +16,13 @@
 struct txn_log;
 
 struct txn_log_events {
-    // A record that is needed: of the replay, or just stored. In the order of the log.
+    // Called for each record that is needed, whether replayed or just stored, in the order of the
+    // log.
     void (*stored)(struct txn_log *log, const struct txn_record *record, struct txn_place place);
-    // The log was replayed. After an error the owner closes the log. RT_ENOTFOUND: there is none.
+    // Called when the log has been replayed. After an error the owner closes the log. RT_ENOTFOUND
+    // means that it does not exist.
     void (*opened)(struct txn_log *log, rt_err err, const char *why);
-    // Nothing can be appended any more. Called once; the owner closes the log.
+    // Called once, when nothing can be appended any more. The owner closes the log.
     void (*lost)(struct txn_log *log, rt_err err);
 };
 
@@ -70,14 +72,14 @@ struct txn_append {
     struct managed_record record;
     struct rt_slice payload;
 };
-// Returns false if the log is lost, if it has too much to do, or if the record is too large: the
-// caller's client repeats the request. In any case the log frees `append`, after `done`. It must be
+// Appends a record. Returns false if the log is lost or overloaded, or the record is too large; the
+// client then retries its request. In any case the log frees `append`, after `done`, so it must be
 // the first member of its allocation.
 bool txn_log_append(struct txn_log *log, struct txn_append *append, const struct txn_record *record,
                     void (*done)(struct txn_append *append));
 void txn_log_ack(struct txn_log *log, struct txn_place place);
-// Deletes ledgers whose records are all acknowledged. `next`: the next sequence number, which is
-// stored first, since the log may be empty afterwards.
+// Deletes ledgers whose records are all acknowledged. First stores `next`, the next sequence
+// number, since the log may be empty afterwards.
 void txn_log_trim(struct txn_log *log, uint64_t next);
 // Ends everything; the memory belongs to the caller again when `closed` runs.
 void txn_log_close(struct txn_log *log, struct rt_task *closed);

@@ -33,7 +33,8 @@ struct txn_record {
 };
 
 void txn_record_encode(const struct txn_record *record, struct rt_buf *out);
-// Decodes an entry with one or more records, which are allocated in the arena. RT_EPROTO.
+// Decodes an entry with one or more records, which are allocated in the arena. Fails with
+// RT_EPROTO.
 rt_err txn_entry_decode(struct rt_bytes entry, struct rt_arena *arena, struct txn_record **records,
                         size_t *count);
 

@@ -6,7 +6,7 @@
 #include "runtime/log.h"
 #include "runtime/backoff.h"
 
-// REPORT_FAILURES: a participant that failed so often is logged once.
+// A participant is logged once, when it has failed REPORT_FAILURES times.
 enum { REPORT_FAILURES = 5 };
 
 // A topic or a subscription.
@@ -71,7 +71,7 @@ static struct txn_target *target_get(struct txn_participants *self,
     struct txn_target *target = NULL;
     rt_buf_append(&key, RT_BYTES(notice->topic, strlen(notice->topic) + 1));
     if (notice->subscription) rt_buf_append(&key, rt_bytes_of(notice->subscription));
-    // A subscription may have an empty name, and then differs from the topic by this byte.
+    // This byte distinguishes the key of a subscription with an empty name from that of its topic.
     if (notice->subscription) rt_buf_append(&key, RT_BYTES_LITERAL("\0"));
     HASH_FIND(hh, self->targets, key.data, key.size, target);
     if (!target) {

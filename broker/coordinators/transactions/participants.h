@@ -36,8 +36,8 @@ struct txn_transport {
     struct txn_sending *(*send)(struct txn_transport *transport, struct txn_notice *notice);
     void (*cancel)(struct txn_transport *transport, struct txn_sending *sending);
 };
-// `failure`: why the participant has not confirmed the end; NULL: it has. The caller frees
-// `sending` before.
+// Reports the result of a send. `failure` is why the participant has not confirmed the end, or NULL
+// if it has. The caller frees `sending` first.
 void txn_sending_done(struct txn_notice *notice, const char *failure);
 
 struct txn_participant_counts {
@@ -48,7 +48,7 @@ struct txn_participant_counts {
 // `requests_max`: limit of requests under way (transactionBufferClientMaxConcurrentRequests).
 struct txn_participants *txn_participants_new(struct rt_loop *loop, struct txn_transport *transport,
                                               unsigned requests_max);
-// All notices were confirmed or cancelled before.
+// All notices must have been confirmed or cancelled.
 void txn_participants_free(struct txn_participants *self);
 void txn_participants_tell(struct txn_participants *self, struct txn_notice *notice);
 void txn_notice_cancel(struct txn_notice *notice);

@@ -223,8 +223,8 @@ void txn_remote_wake(struct txn_remote *self, uint64_t coordinator) {
     waking->request = command_send(self, waking->assigned.text, &waking_events, waking);
 }
 
-// INQUIRIES. A role that is no superuser gets TransactionNotFound for all transactions of others.
-// It is refused the abort, too, because that goes through the same client.
+// INQUIRIES. A role that is not a superuser gets TransactionNotFound for all transactions of
+// others. Its abort is then refused too, because it goes through the same client.
 
 struct inquiry {
     struct rt_list link;
@@ -273,8 +273,9 @@ static void inquiry_fill(void *owner, uint64_t request_id, struct proto_pulsar_c
                                  .has_txnid_most_bits = true}};
 }
 
-// Apache's coordinators also answer TransactionNotFound to a role that is "neither the owner of the
-// transaction nor a super user", and without authorization they would accept its abort.
+// Aborts the transaction if its coordinator does not know it. TransactionNotFound for a role that
+// is "neither the owner of the transaction nor a super user", as Apache's coordinators answer,
+// counts as open: without authorization they would accept the abort.
 static void on_inquired(void *owner, client_result result, const char *why,
                         const struct proto_pulsar_command *answer) {
     static const struct client_topic_request_events events = {abort_fill, on_aborted};

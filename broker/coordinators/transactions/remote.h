@@ -26,7 +26,7 @@ struct txn_carrier {
 
 struct txn_remote *txn_remote_new(struct rt_loop *loop, const struct broker_config *config,
                                   const char *url, const char *url_tls);
-// Replaces the client, before the first request.
+// Sends requests through `carrier` instead of the client. Call it before the first request.
 void txn_remote_set_carrier(struct txn_remote *self, const struct txn_carrier *carrier);
 struct txn_transport *txn_remote_transport(struct txn_remote *self);
 // Connects to a coordinator, unless the last attempt is still under way.
@@ -41,11 +41,12 @@ struct txn_inquiry {
     void (*is_open)(void *owner, const struct txn_notice *asked);
     void *owner;
 };
-// Asks the coordinator, by adding no topics to the transaction, and aborts the transaction there if
-// the coordinator does not know it. One attempt; any other answer, or none, changes nothing.
+// Probes the coordinator by adding an empty list of topics to the transaction, and aborts it on the
+// topic if the coordinator does not know it. Makes one attempt; any other reply, or none, changes
+// nothing.
 void txn_remote_inquire(struct txn_remote *self, const struct txn_inquiry *asked);
 
-// All requests were answered or cancelled before.
+// All requests must have been answered or cancelled.
 void txn_remote_close(struct txn_remote *self, struct rt_task *closed);
 
 #endif

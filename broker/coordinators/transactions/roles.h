@@ -6,7 +6,7 @@
 
 #include "runtime/hash.h"
 
-// For roles that are no superusers. 0: no limit.
+// Limits for roles that are not superusers. 0 means no limit.
 struct txn_limits {
     uint64_t timeout_ms;
     int64_t participants;  // of a transaction
@@ -24,7 +24,8 @@ struct txn_role {
 struct txn_role *txn_role_find(struct txn_role *roles, const char *name);
 // Counts one more transaction of the role.
 struct txn_role *txn_role_add_txn(struct txn_role **roles, const char *name);
-// A transaction whose participants took `bytes` has ended. The role is freed with its last one.
+// Called when a transaction whose participants took `bytes` has ended. The role is freed with its
+// last transaction.
 void txn_role_remove_txn(struct txn_role **roles, struct txn_role *role, uint64_t bytes);
 void txn_roles_free(struct txn_role **roles);
 

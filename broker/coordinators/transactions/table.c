@@ -2,7 +2,8 @@
 
 #include <string.h>
 
-// Clients repeat END_TXN when its answer was lost, within their operation timeout.
+// Limits on remembered outcomes. Clients retry END_TXN after a lost reply, within their operation
+// timeout.
 enum { OUTCOMES_MAX = 100000, OUTCOME_MS = 600000 };
 
 void txn_table_init(struct txn_table *table) {
@@ -71,7 +72,8 @@ static void place_add(struct txn *txn, struct txn_place place) {
     txn->places[txn->place_count++] = place;
 }
 
-// Returns NULL if the transaction has it already. `size` is set to that of its key.
+// Returns a new participant, or NULL if the transaction has it already. Sets `size` to the size of
+// its key.
 static struct txn_participant *participant_new(const struct txn *txn, struct rt_bytes topic,
                                                const struct rt_bytes *subscription, size_t *size) {
     *size = topic.size + 1 + (subscription ? subscription->size + 1 : 0);
@@ -106,8 +108,9 @@ bool txn_has_participant(const struct txn *txn, struct rt_bytes topic,
     return is_known;
 }
 
-// Pulsar's brokers store a change before they check whether it is possible. If a time-out and
-// END_TXN come at the same time, the log has COMMITTING and ABORTING: the first one counts.
+// Returns whether the record contradicts the transaction's status. Pulsar's brokers store a change
+// before checking it, so after a simultaneous timeout and END_TXN the log has both COMMITTING and
+// ABORTING. The first one counts.
 static bool is_refused(const struct txn *txn, const struct txn_record *record) {
     bool commits = txn->status == TXN_COMMITTING || txn->status == TXN_COMMITTED;
     bool to_commit = record->new_status == TXN_COMMITTING || record->new_status == TXN_COMMITTED;

@@ -74,8 +74,8 @@ void txn_table_end(struct txn_table *table, struct txn *txn, uint64_t now_ms);
 // Returns how the transaction ended; NULL: it does not exist, or ended more than some minutes ago.
 const struct txn_outcome *txn_table_outcome(const struct txn_table *table, uint64_t sequence);
 
-// All transactions up to this one have ended; -1: none has. Participants get it as an unsigned
-// number and compare it as a signed one.
+// Returns the sequence number up to which all transactions have ended, or -1 if none has.
+// Participants get it as an unsigned number and compare it as a signed one.
 int64_t txn_table_low_watermark(const struct txn_table *table);
 
 #endif

@@ -28,7 +28,8 @@ static bool original_take(struct admin_call *call) {
     const char *header = rt_http_header(call->http, "x-original-principal");
     struct rt_bytes original = rt_bytes_of(header ? header : "");
     if (broker_auth_original_fault(auth, call->role, original, true)) return false;
-    // A proxy also sends the header with its client's own credentials, and hides the address then.
+    // Forgets the peer's address, which is a proxy's: a proxy also sends this header when it
+    // forwards its client's own credentials.
     if (original.size) call->lists.host = (struct rt_ip){0};
     if (!broker_auth_is_proxy(auth, call->role) || broker_auth_is_websocket(original)) return true;
     call->proxy = call->role;
@@ -48,7 +49,8 @@ static const char *header_decode(struct admin_call *call, const char *name) {
     return decoded;
 }
 
-// Another broker sends its own credentials with a request that it makes for a client.
+// Switches to the client's role if another broker makes the request for that client. Such a broker
+// logs in with its own credentials.
 static void client_role_assume(struct admin_call *call) {
     const char *role = header_decode(call, BROKER_CLIENT_ROLE_HEADER);
     if (!role || !admin_is_superuser(call)) return;
@@ -142,7 +144,7 @@ bool admin_is_metrics_role(const struct admin_call *call) {
            is_listed(call->site->config->metrics_roles, call->role, call->lists.client);
 }
 
-// A proxy passes on no right that it lacks.
+// Returns whether the client has a metrics role. If there is a proxy, it needs that right too.
 static bool may_monitor(const struct admin_call *call) {
     return admin_is_metrics_role(call) &&
            (!call->proxy ||
@@ -150,7 +152,8 @@ static bool may_monitor(const struct admin_call *call) {
             broker_auth_is_superuser(call->site->auth, call->proxy, call->lists.proxy));
 }
 
-// The retries and dead letters of a RocketMQ group are in topics that have its name.
+// Returns whether the topic's name reveals a group that the client may not see. A RocketMQ group's
+// retry and dead letter topics have its name.
 static bool names_hidden_group(const struct admin_call *call, struct rt_bytes topic) {
     struct broker_name name;
     if (broker_name_parse(topic, &name)) return false;
@@ -231,7 +234,8 @@ static bool changes_all(struct admin_call *call) {
            !(rt_http_param(call->http, "subscription") && admin_subscription(call).size);
 }
 
-// The right to consume a subscription includes that on its group; the right to look up does not.
+// Returns whether a lookup names a subscription whose group the client may not see. The right to
+// consume a subscription includes that on its group; the right to look up does not.
 static bool looks_up_hidden(const struct admin_call *call) {
     const struct broker_access_request *access_request = &call->permit->access_request;
     return access_request->action == BROKER_LOOKUP && access_request->topic &&
@@ -265,7 +269,7 @@ static void permit_ask(struct admin_call *call) {
     const char *space =
         rt_http_param(call->http, "namespace") ? admin_param(call, "namespace") : "";
     if (!admin_path(call, "/admin/policies/%s%s%s", tenant, *space ? "/" : "", space)) return;
-    // With a slash in the tenant, the record of a namespace would be read as that of a tenant.
+    // Refuses a slash in the tenant, with which a namespace's record would be read as a tenant's.
     if (strchr(tenant, '/')) return admin_refuse(call, 412, "The path contains an invalid name");
     if (rt_http_param(call->http, "topic") && admin_topic_of(call, topic)) request.topic = topic;
     if (request.topic) request.question.operation = operation_of(call->route);
@@ -275,8 +279,8 @@ static void permit_ask(struct admin_call *call) {
     call->permit = call->steps.permit;
 }
 
-// A page can send a token or a password only if it knows them. It needs no such knowledge if the
-// broker asks for nothing, gives a role to anonymous clients, or takes the certificate that the
+// Returns whether a web page could make this request without knowing a token or password: the
+// broker requires no login, gives a role to anonymous clients, or accepts the certificate that the
 // browser presents by itself.
 static bool is_open_to_pages(struct admin_call *call) {
     const struct broker_config *config = call->site->config;
@@ -289,13 +293,14 @@ static bool is_scrape(const struct admin_route *route) {
     return strncmp(route->pattern, "/metrics", 8) == 0;
 }
 
-// Probes hold nothing of tenants, and load balancers send them with any Host.
+// Returns whether the route is a probe. Probes reveal nothing about tenants, and load balancers
+// send them with any Host.
 static bool is_probe(const struct admin_route *route) {
     return route->need == ADMIN_ANYBODY && !is_scrape(route) &&
            strncmp(route->pattern, "/console", 8) != 0;
 }
 
-// Returns false after refusing the call.
+// Checks the site that a web page's request comes from. Returns false after refusing the call.
 static bool page_admit(struct admin_call *call) {
     if (!call->site || is_probe(call->route) || !is_open_to_pages(call)) return true;
     const struct rt_http_sites sites = {.is_loopback = call->admin->is_loopback,
@@ -351,7 +356,8 @@ static void identify(struct admin_call *call) {
     call->login = broker_login_check_start(logins, &login, call, on_identified);
 }
 
-// A scrape may need no login, but its role decides whether it gets the names of tenants.
+// Returns whether a scrape's credentials are checked. It may need no login, but its role decides
+// whether it gets the names of tenants.
 static bool scraper_has_login(struct admin_call *call) {
     const struct broker_config *config = call->site->config;
     const char *certified = rt_http_certified_name(call->http);

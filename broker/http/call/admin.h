@@ -20,7 +20,7 @@ struct broker_service;
 // /api/v1/bookie, or the pair of clusters below /admin/v2/standby.
 struct broker_admin_guest {
     void (*answer)(struct broker_admin_guest *guest, struct rt_http_request *request);
-    // Of a pair only, as standby_pair_report and standby_pair_metrics_print.
+    // Set only for a pair. They work like standby_pair_report and standby_pair_metrics_print.
     void (*report)(struct broker_admin_guest *guest, struct rt_http_request *request);
     void (*metrics_print)(struct broker_admin_guest *guest, struct rt_buf *out);
 };
@@ -51,8 +51,8 @@ struct broker_admin_site {
     struct broker_load_manager *load_manager;  // NULL: none
     const char *service_url;                   // "pulsar://host:6650"
     const char *service_tls_url;               // "": none
-    // One site for each loop that has topics; they differ in `topics` and `config`. The attached
-    // site is the first.
+    // `shards` has one site for each loop that has topics; they differ in `topics` and `config`.
+    // The attached site is the first.
     struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
     struct backup_service *backups;            // the same
     const struct broker_admin_site *shards;

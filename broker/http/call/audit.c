@@ -4,7 +4,8 @@
 
 #include "broker/http/call/call.h"
 
-// Routes that only read although they have a body, or that move messages.
+// Returns whether the route needs no audit line as a change: it only reads, even if it has a body,
+// or it moves messages.
 static bool changes_nothing(const struct admin_route *route) {
     static const char *const ends[] = {
         "/topic-summaries", "/topicSummaries", "/compatibility", "/version",
@@ -37,7 +38,8 @@ static const char *resource_of(struct admin_call *call) {
 
 void admin_audit(struct admin_call *call, int status) {
     bool is_denied = status == 403 || (status == 401 && call->is_identified);
-    // After an error of the server the change may have been made; not so after a refusal.
+    // A server error counts as a change too, because the change may have been made. A refusal does
+    // not.
     bool is_change =
         (status < 300 || status >= 500) && call->is_identified && !changes_nothing(call->route);
     if (!call->site || !(is_denied || is_change)) return;

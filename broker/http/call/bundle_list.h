@@ -7,8 +7,8 @@
 #include "broker/cluster/owners/bundles.h"
 #include "broker/http/call/call.h"
 
-// Reads the bundles of :tenant and :namespace into call->body. RT_ENOTFOUND: the namespace does not
-// exist.
+// Reads the bundles of :tenant and :namespace into call->body. Fails with RT_ENOTFOUND if the
+// namespace does not exist.
 void admin_bundles(struct admin_call *call, admin_step *next);
 void admin_bundles_of(struct admin_call *call, struct rt_bytes space, admin_step *next);
 // Reads :bundle from the path, after admin_bundles. Returns false after refusing the call if the

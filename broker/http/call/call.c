@@ -115,7 +115,7 @@ bool admin_topic_of(struct admin_call *call, struct broker_name *name) {
     rt_err err = broker_name_decode(admin_raw_param(call, "topic"), &full);
     struct rt_bytes kept = rt_arena_copy(call->arena, rt_buf_bytes(&full));
     rt_buf_fini(&full);
-    // A slash in a topic's name can move it into another namespace.
+    // Checks the namespace too, because a slash in a topic's name can move it into another one.
     return !err && !broker_name_parse(kept, name) &&
            rt_bytes_equal(name->space, rt_bytes_of(space));
 }
@@ -348,7 +348,8 @@ void admin_branch_end(struct admin_call *branch) {
 
 // ANSWERING
 
-// A client of a port in bindAddresses can reach only the addresses of that port's listener.
+// Sets the Location header. A client of a port in bindAddresses gets an address of that port's
+// listener, since it can reach no other.
 static void location_put(struct admin_call *call) {
     const char *network = rt_http_label(call->http), *url = call->location;
     if (network[0] && call->site)

@@ -139,7 +139,7 @@ bool admin_body_shape(struct admin_call *call, const struct broker_value_shape *
 // `persistent` or `non-persistent` instead of :domain. Returns false after refusing the call with
 // 412.
 bool admin_topic(struct admin_call *call, struct broker_name *name);
-// Returns false without refusing.
+// Like admin_topic, but returns false without refusing the call.
 bool admin_topic_of(struct admin_call *call, struct broker_name *name);
 // Whether a name has only letters, digits and -=:._ as required for tenants, namespaces and
 // clusters.
@@ -155,7 +155,7 @@ void admin_steps_init(struct admin_call *call);  // when the call begins
 // invalid
 // ("..", "").
 bool admin_path(struct admin_call *call, const char *format, ...) RT_PRINTF(2, 3);
-// The same for the record of the namespace that the call names, which has its policies.
+// Like admin_path, for the record of the namespace that the call names, which has its policies.
 bool admin_space_path(struct admin_call *call);
 void admin_read(struct admin_call *call, admin_step *next);
 void admin_list(struct admin_call *call, admin_step *next);
@@ -190,8 +190,8 @@ void admin_delete_all(struct admin_call *call, char *const *paths, size_t count,
 // Converts the result of reading a namespace's record: RT_ENOTFOUND becomes RT_OK for namespaces
 // that need no record.
 rt_err admin_space_err(struct admin_call *call, rt_err err);
-// Returns the record that was read, to be released by the caller. NULL: it is not a JSON object,
-// and the call was refused with 500.
+// Returns the record that was read, to be released by the caller. If it is not a JSON object,
+// refuses the call with 500 and returns NULL.
 json_t *admin_record(struct admin_call *call);
 
 // OTHER LOOPS. Topics live on several loops (broker/types/topic_loop.h). A call begins and ends on
@@ -235,7 +235,7 @@ struct rt_http_request *admin_take_request(struct admin_call *call);
 void admin_access(struct admin_call *call);
 // audit.c: writes a line if the answer refuses a known client, or if the route changes something.
 void admin_audit(struct admin_call *call, int status);
-// If a proxy has forwarded the call, both must be superusers.
+// Returns whether the client is a superuser. If a proxy has forwarded the call, it must be one too.
 bool admin_is_superuser(const struct admin_call *call);
 // Whether metricsRoles names the role of the client.
 bool admin_is_metrics_role(const struct admin_call *call);
@@ -248,7 +248,8 @@ bool admin_is_denied(const struct admin_call *call, enum broker_action action,
 // loop.
 bool admin_sees_subscription(const struct admin_call *call, const struct broker_name *topic,
                              struct rt_bytes subscription);
-// Removes the other members from an object whose keys are subscriptions.
+// Removes the subscriptions that the client may not see from an object whose keys are
+// subscriptions.
 void admin_subscriptions_filter(const struct admin_call *call, const struct broker_name *topic,
                                 json_t *subscriptions);
 // Refuses with 401 or 403, as Pulsar does.
@@ -279,7 +280,8 @@ extern const struct admin_table admin_topics, admin_partitions, admin_inspecting
 extern const struct admin_table admin_halves, admin_mqtt, admin_amqp;
 extern const struct admin_table admin_tracing, admin_backups;
 extern const struct admin_table admin_dead_letters, admin_decisions;
-// The handlers of these tables run at the end of a request's head: runtime/http/http_body.h.
+// The handlers of these tables run as soon as a request's head has arrived:
+// runtime/http/http_body.h.
 extern const struct admin_table admin_workers, admin_package_uploads;
 
 #endif

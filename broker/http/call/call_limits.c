@@ -6,7 +6,7 @@
 #include "broker/service/identity/role_account.h"
 #include "runtime/json/size.h"
 
-// The HTTP server has 1,024 connections.
+// These limits stay below the HTTP server's 1,024 connections.
 enum { ROLE_CALLS_MAX = 256, CALLS_MAX = 896 };
 
 static bool has_same_role(const struct admin_call *a, const struct admin_call *b) {

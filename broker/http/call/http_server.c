@@ -1,4 +1,4 @@
-// What calls need from the HTTP server. Calls no route.
+// The functions of the HTTP server that calls use. This file calls no route.
 #include "broker/http/call/http_server.h"
 
 #include <string.h>

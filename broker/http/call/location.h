@@ -1,4 +1,5 @@
-// Answers to the results of broker/service/resolve.h.
+// Acts on the results of broker/service/resolve.h: redirects the call, or posts to the other
+// broker.
 #ifndef GEMINGA_BROKER_HTTP_CALL_LOCATION_H
 #define GEMINGA_BROKER_HTTP_CALL_LOCATION_H
 

@@ -21,7 +21,8 @@ static const char *header_value(const char *line, const char *name) {
     return line + size + 1 + strspn(line + size + 1, " ");
 }
 
-// Headers of single messages (docs/protocols/pulsar-admin.md, 7.3) are part of the answer.
+// Passes on the headers of single messages (docs/protocols/pulsar-admin.md, 7.3), which are part of
+// the response. Returns the content type.
 static const char *headers_pass(struct relay *relay) {
     const char *line = relay->forward.peer.head, *type = NULL;
     struct rt_arena *arena = relay->call->arena;

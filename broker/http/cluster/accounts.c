@@ -71,7 +71,7 @@ static void row_print(enum family family, const struct rt_account_stats *row, co
     for (unsigned i = 0; family == WAITING && i < RT_WAIT_REASON_COUNT; i++)
         rt_buf_print(out, "%s{%s,for=\"%s\"} %" PRIu64 "\n", name, tenant, reasons[i],
                      row->waiting[i]);
-    // Roles come and go, so a sum of their counters would fall.
+    // Omits the counters of the roles' row: roles come and go, so their sum could fall.
     if (family == REFUSALS && row->name[0])
         rt_buf_print(out, "%s{%s} %" PRIu64 "\n", name, tenant, row->refusals);
     if (family == BUSY && row->name[0])

@@ -8,7 +8,8 @@
 #include "runtime/machine.h"
 
 void admin_accounts_print(struct rt_machine *machine, struct rt_buf *out);
-// The budgets, and the few accounts that wait or hold most, for `geminga status`.
+// Returns the budgets, and the few accounts that wait or hold the most memory, for `geminga
+// status`.
 json_t *admin_accounts_json(struct rt_machine *machine);
 
 #endif

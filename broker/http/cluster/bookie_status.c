@@ -45,7 +45,7 @@ static void part_end(struct status *self) {
     mark_scan_fini(&self->scan);
     json_t *out =
         json_pack("{s:o, s:o}", "bookies", self->list, "underReplicatedLedgers", self->ledgers);
-    // Without this member the number is not known.
+    // The member is left out if the number is not known.
     if (self->is_scanned) field_int(out, "underReplicatedCount", self->marked);
     if (self->in_few_racks) field_int(out, "ledgersInTooFewRacks", self->in_few_racks);
     if (self->is_rack_check_unknown) field_bool(out, "isRackCheckUnknown", true);
@@ -120,8 +120,9 @@ static void on_registration(struct meta_record_op *op, rt_err err) {
     part_end(bookie->status);
 }
 
-// A bookie in doubt tells of no disk until its registration shows the doubt. So the registration is
-// read after the answer, and not taken from the registry, which may be behind.
+// Handles a bookie's reply about its disks. A bookie in doubt reports no disk until its
+// registration shows the doubt. So the registration is read after the reply, and not taken from the
+// registry, which may be behind.
 static void on_info(struct bookies_op *op, enum bookies_result result,
                     const struct bookies_answer *answer) {
     struct bookie *bookie = rt_container_of(op, struct bookie, op);

@@ -138,7 +138,8 @@ static void get_values(struct admin_call *call) {
     if (admin_path(call, "/admin/configuration")) admin_read(call, values_read);
 }
 
-// Returns false after refusing the call, `verb` in the reason.
+// Checks that the option is dynamic. Returns false after refusing the call, with `verb` in the
+// reason.
 static bool may_change(struct admin_call *call, const char *verb) {
     const char *name = admin_param(call, "name");
     const struct rt_option *option = rt_config_option(&broker_options, name);
@@ -162,7 +163,7 @@ static bool value_set(struct admin_call *call, json_t *record) {
     return true;
 }
 
-// Another load manager would give bundles a second owner.
+// Returns whether the call sets another load manager, which would give bundles a second owner.
 static bool is_other_manager(struct admin_call *call) {
     const char *own = broker_owners_transfer(call->site->owners) ? BROKER_EXTENSIBLE_MANAGER
                                                                  : BROKER_MODULAR_MANAGER;
@@ -174,7 +175,8 @@ static bool is_other_manager(struct admin_call *call) {
 static bool value_is_valid(struct admin_call *call) {
     const struct rt_option *option = rt_config_option(&broker_options, admin_param(call, "name"));
     struct rt_why why = {{0}};
-    // Pulsar's Go client sets a switch to arbitrary text and expects success. Brokers ignore it.
+    // Accepts any value for a boolean option: Pulsar's Go client sets one to arbitrary text and
+    // expects success. Brokers ignore such a value.
     if (!option || option->type == RT_OPTION_BOOL) return true;
     struct broker_config *scratch = rt_arena_zero(call->arena, 1, sizeof(*scratch));
     rt_config_defaults(&broker_options, scratch);
@@ -239,7 +241,8 @@ static void post_shutdown(struct admin_call *call) {
 }
 
 #define B "/admin/v2/brokers"
-// A broker that has stepped aside may have old users, which a proxy must not go back to.
+// Serves the users to a proxy. A broker that has stepped aside refuses, because it may have
+// outdated users.
 static void get_user_mirror(struct admin_call *call) {
     const char *buckets = rt_http_query(call->http, "buckets");
     const bool is_proxy = !call->proxy && broker_auth_is_proxy(call->site->auth, call->role);

@@ -14,8 +14,8 @@
 
 struct admin_damage_watch;
 struct admin_damage_request {
-    // Runs once, after a round that has begun later than the request. `list` is borrowed. A request
-    // that acknowledges nothing succeeds even if the record cannot be written.
+    // Runs once, after a round that began after the request. `list` is borrowed. A request that
+    // acknowledges nothing succeeds even if the record cannot be written.
     void (*done)(struct admin_damage_request *request, rt_err err,
                  const struct rt_damage_list *list);
     // Removes the acknowledged reports and returns whether there were any. It may run several

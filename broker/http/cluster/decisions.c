@@ -19,9 +19,9 @@ static struct rt_bytes query_bytes(struct admin_call *call, const char *name) {
     return rt_bytes_of(text ? text : "");
 }
 
-// THE QUESTION. Each function returns false after refusing the call.
+// THE QUESTION: parsing the request. Each function returns false after refusing the call.
 
-// Returns what a grant has to give where no rule decides, as the listeners ask for it.
+// Returns the action that a grant must allow if no rule decides, as the listeners request it.
 static enum broker_action grant_action_of(const struct broker_question *question) {
     const enum broker_operation operation = question->operation;
     if (question->resource == BROKER_ON_GROUP) return BROKER_CONSUME;
@@ -87,8 +87,9 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
     return false;
 }
 
-// A Deny on the topic of a queue counts, as far as that has the queue's name without escapes. The
-// vhost for {vhost} has its usual name unless `client` gives one.
+// Completes an AMQP request. Sets the queue's topic, so that a Deny on it counts, if that topic has
+// the queue's name without escapes. The vhost for {vhost} gets its usual name unless `client` gives
+// one.
 static void amqp_complete(struct decision_call *self,
                           struct broker_access_request *access_request) {
     struct admin_call *call = &self->call;
@@ -150,7 +151,8 @@ static void on_decided(struct admin_call *call, rt_err err) {
     admin_reply_json(call, answer);
 }
 
-// Only the listener knows the namespace's patterns, and the topic that stores an MQTT message.
+// MQTT requests go to the listener, because only it knows the namespace's patterns, and the topic
+// that stores an MQTT message.
 static const char *const mqtt_arguments[] = {"role", "action", "name", "client", "host", NULL};
 static const struct admin_listener mqtt = {
     .name = "mqtt", .arguments = mqtt_arguments, .if_absent = "The broker is stopping"};

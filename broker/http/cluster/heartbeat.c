@@ -97,7 +97,7 @@ static struct rt_slice entry_make(const struct broker_topic *topic) {
 
 static void on_topic(struct broker_wait *wait, rt_err err) {
     struct heartbeat *beat = rt_container_of(wait, struct heartbeat, wait);
-    // The topic is just being closed, because it was inactive.
+    // Retries on RT_EAGAIN: the topic is just being closed, because it was inactive.
     if (err == RT_EAGAIN && beat->call) return rt_timer_retry(&beat->retry, RT_RETRY_FAST);
     if (err) return beat_fail(beat, "load the topic of the health check", wait->why);
     beat->topic = wait->topic;

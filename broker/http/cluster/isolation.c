@@ -160,7 +160,7 @@ static void patterns_add(struct isolation_call *self, const json_t *from, const 
 }
 
 // Chooses patterns of namespaces to unload. With the scope "changed" these are the patterns that
-// were added or removed, or all if the primary brokers are others.
+// were added or removed, or all if the primary brokers have changed.
 static void patterns_choose(struct isolation_call *self, const json_t *old) {
     const json_t *policy = self->call.body;
     const json_t *now = json_object_get(policy, "namespaces");

@@ -77,7 +77,8 @@ static void on_judged(struct admin_survey *survey, json_t *report) {
     rt_buf_fini(&text);
 }
 
-// Returns the latest call that runs a survey, or NULL if another survey may begin.
+// Returns the latest call that runs a fan-out query, for this call to join, or NULL if another
+// query may begin.
 static struct health_call *call_to_join(struct admin_call *call) {
     unsigned count = 0;
     rt_list_each (node, &call->admin->calls) {

@@ -11,7 +11,7 @@
 extern const struct admin_table admin_judgement;
 
 void admin_health_metrics_print(struct admin_call *call, struct rt_buf *out);
-// If a survey for the metric runs, admin_call_ended follows.
+// If a fan-out query for the metric is running, admin_call_ended is called when it ends.
 void admin_health_close(struct broker_admin *admin);
 
 #endif

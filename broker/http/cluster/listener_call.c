@@ -88,8 +88,9 @@ static void on_absence_permit(struct admin_call *call, rt_err err) {
     absence_tell(call);
 }
 
-// Where only the listener checks permissions, it refuses a role without any as it does in a
-// namespace that exists. So, as with Pulsar's routes, that role cannot tell the two apart.
+// Answers a call for a missing namespace. If only the listener checks permissions, a role without
+// any is refused as in a namespace that exists. So, as with Pulsar's routes, that role cannot tell
+// whether it exists.
 static void absence_answer(struct admin_call *call, bool is_being_deleted) {
     const struct broker_access_request any = {.action = BROKER_LOOKUP, .accepts_any_topic = true};
     rt_container_of(call, struct admin_listener_call, call)->is_being_deleted = is_being_deleted;
@@ -98,7 +99,8 @@ static void absence_answer(struct admin_call *call, bool is_being_deleted) {
                  rt_bytes_of(admin_param(call, "namespace")), &any, on_absence_permit);
 }
 
-// A record that is written during the namespace's deletion would outlast it.
+// Treats a namespace that is being deleted as missing, because a record written during the deletion
+// would outlast it.
 static void space_read(struct admin_call *call, rt_err err) {
     if (err == RT_ENOTFOUND) return absence_answer(call, false);
     if (err) return admin_finish_space(call, err);

@@ -14,7 +14,7 @@ struct admin_listener {
     bool names_brokers;  // Each broker answers with its own share (admin_brokers_describe).
 };
 
-// The `call_size` of such a route.
+// The state of a call that is passed to a listener. Its size is the route's `call_size`.
 struct admin_listener_call {
     struct admin_call call;
     const struct admin_listener *listener;

@@ -10,8 +10,8 @@
 #include "runtime/config/config_shown.h"
 #include "runtime/machine.h"
 
-// If brokers differ in these, it depends on the owner of a topic or on the leader whether messages
-// are kept, copied or guarded.
+// Settings that all brokers should share. If they differ, whether messages are kept, copied or
+// protected depends on which broker owns a topic or leads.
 static const char *const shared_keys[] = {"geminga.backupUrl",
                                           "geminga.backupIntervalSeconds",
                                           "managedLedgerOffloadDriver",

@@ -122,7 +122,7 @@ static void view_reply(struct admin_call *call) {
     admin_reply_json(call, self->answer);
 }
 
-// SERVERS. Their members have the name of each server, and whether it has answered.
+// SERVERS. The view maps each server's name to whether it has answered.
 
 static void part_end(struct view *self) {
     if (--self->left) return;

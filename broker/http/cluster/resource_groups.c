@@ -1,4 +1,4 @@
-// Resource groups, which namespaces share a rate limit in: docs/scaling.md.
+// Resource groups, in which namespaces share a rate limit: docs/scaling.md.
 #include <string.h>
 
 #include "broker/catalog/policies/values.h"
@@ -71,7 +71,7 @@ static void put_group(struct admin_call *call) {
         admin_update_or_create(call, rates_merge, admin_finish);
 }
 
-// DELETING. Without its group a namespace would have no limit, so all namespaces are read first.
+// DELETING. Reads all namespaces first, because one that uses the group would lose its limit.
 
 static void tenant_next(struct group_call *own);
 static void space_next(struct group_call *own);

@@ -10,7 +10,8 @@
 #define ROSTER_PATH "/loadbalance/geminga-brokers"
 
 enum {
-    // Until the other brokers have read the registration, they would take this one for missing.
+    // The delay before a registered broker enlists. Until the other brokers have read its
+    // registration, they would take it for missing.
     ENLIST_MS = 1000,
     SIGN_OFF_MS = 1000,
     STOPPED_SHOWN_MS = 24 * 3600 * 1000
@@ -100,7 +101,8 @@ static void on_enlisted(struct meta_record_op *op, rt_err err) {
     rt_timer_after(&self->timer, ENLIST_MS * RT_NS_PER_MS);
 }
 
-// After RT_ENOTFOUND another new broker has taken that place, and the next attempt seeks another.
+// RT_ENOTFOUND means that another new broker has replaced that roster entry. The next attempt seeks
+// another entry.
 static void on_replaced(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
     if (err || self->is_leaving) return on_enlisted(op, err);
@@ -114,7 +116,8 @@ static void place_take(struct admin_roster *self) {
 
 static void place_seek(struct admin_roster *self);
 
-// The place of a stopped broker comes first, so that a rolling update hides no missing broker.
+// Prefers to replace the roster entry of a stopped broker, so that a rolling update hides no
+// missing broker.
 static void on_candidate(struct meta_record_op *op, rt_err err) {
     struct admin_roster *self = rt_container_of(op, struct admin_roster, op);
     if ((err && err != RT_ENOTFOUND) || self->is_leaving) return on_enlisted(op, err);
@@ -161,7 +164,8 @@ static void on_timer(struct rt_timer *timer) {
         if (self->is_signing_off) meta_record_cancel(&self->sign_off);
         return;
     }
-    // While a broker is not registered, it can be forgotten or replaced.
+    // Enlists again after each new registration, because an unregistered broker's entry can be
+    // forgotten or replaced.
     const struct broker_peers *peers = broker_owners_peers(self->admin->site->owners);
     const struct broker_peer *own =
         peers->is_known ? broker_peers_find(peers, admin_broker_id(self->admin)) : NULL;

@@ -16,7 +16,8 @@ extern const struct admin_table admin_absent_brokers;
 // Enlists the attached broker each time it has registered. broker_admin_sign_off ends that, and is
 // followed by admin_call_ended.
 void admin_roster_open(struct broker_admin *admin);
-// Ends it without signing off, so that a broker that closes because of a failure will be missing.
+// Closes the roster without signing off, so that a broker that closes because of a failure shows as
+// missing.
 void admin_roster_abandon(struct broker_admin *admin);
 
 #endif

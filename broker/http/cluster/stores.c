@@ -19,7 +19,7 @@ static json_t *state_of(const struct admin_call *call, const char *name) {
     return json_object_get(call->result, name);
 }
 
-// The text that an option has after the change. `of_files` is that of broker.conf.
+// Returns the option's value after the change. `of_files` is its value in broker.conf.
 static const char *text_after(const struct admin_call *call, const char *name,
                               const char *of_files) {
     const char *text = json_string_value(json_object_get(state_of(call, "after"), name));
@@ -81,7 +81,7 @@ static void changes_apply(json_t *values, json_t *changed) {
 static bool record_change(struct admin_call *call, json_t *record) {
     json_t *before = json_copy(record), *found = broker_stores_select(record, BROKER_STORE_OPTIONS);
     struct rt_why why = {{0}};
-    // A write whose answer was lost may have stored the new options.
+    // Also accepts the new options, which a write whose reply was lost may have stored.
     rt_err err =
         json_equal(found, state_of(call, "before")) || json_equal(found, state_of(call, "after"))
             ? RT_OK
@@ -97,7 +97,7 @@ static bool record_change(struct admin_call *call, json_t *record) {
 
 // THE TRIAL ON ALL BROKERS, one after the other
 
-// A witness that stays does no harm.
+// The error is ignored: a witness object that stays in the store does no harm.
 static void on_cleared(struct store_trial *trial, rt_err err) {
     struct stores_call *self = rt_container_of(trial, struct stores_call, trial);
     (void)err;

@@ -80,7 +80,8 @@ void admin_strain_close(struct broker_admin *admin) {
     admin->strain = NULL;
 }
 
-// File descriptors are counted only for a view: on old kernels that takes time for each of them.
+// Counts file descriptors only here, when a view is requested, because on old kernels that takes
+// time for each of them.
 void admin_strain_describe(const struct broker_admin *admin, json_t *view) {
     const struct admin_strain *self = admin->strain;
     if (!self) return;
@@ -102,7 +103,8 @@ void admin_strain_describe(const struct broker_admin *admin, json_t *view) {
 
 // TOPICS
 
-// A topic that refuses producers has a finding of its own.
+// Returns whether the topic's backlog is near its quota but has not reached it. A topic that
+// refuses producers has a finding of its own.
 static bool is_near_quota(const struct broker_topic *topic) {
     const int64_t quota = topic->settings.quota_bytes;
     if (quota <= 0 || topic->settings.ignores_quotas || broker_topic_is_system(topic)) return false;

@@ -14,7 +14,7 @@ struct admin_survey {
     struct broker_admin *admin;
     // The client's headers, for a broker that has no login at other brokers; NULL: none.
     const char *authorization, *principal;
-    // Runs once, in a later turn, and owns the report. NULL: the survey was canceled.
+    // Runs once, in a later turn, and owns the report, which is NULL if the query was canceled.
     void (*done)(struct admin_survey *survey, json_t *report);
 
     struct health_survey plan;  // private from here

@@ -90,7 +90,8 @@ static void list_users(struct admin_call *call) {
     page_reply(call, BROKER_TABLE_USERS, "", NULL);
 }
 
-// Returns false after refusing the call.
+// Checks that the client is a superuser or the user that the path names. Returns false after
+// refusing the call.
 static bool user_may_be_named(struct admin_call *call) {
     if (admin_is_superuser(call)) return true;
     if (call->role && strcmp(call->role, admin_param(call, "user")) == 0) return true;
@@ -124,7 +125,8 @@ static void list_rules(struct admin_call *call) {
 
 // EDITING. The call's body has the edits.
 
-// Names the first entries that have changed, which members their edits have, and the rules.
+// Sets the audit detail: the first entries that have changed, which members their edits have, and
+// the rules.
 static void audit_note(struct admin_call *call, const json_t *results) {
     struct rt_buf text = {0};
     size_t count = 0;

@@ -28,7 +28,8 @@ static void file_reply(struct admin_call *call, const struct console_file *file)
     rt_http_reply(request, 200, console_file_type(file), RT_BYTES(file->data, file->size));
 }
 
-// The configuration is known when the broker serves. Before that, the page could show nothing.
+// Returns false after refusing the call if the console is off, or the broker does not serve yet.
+// Until then the configuration is unknown, and the page could show nothing.
 static bool is_served(struct admin_call *call) {
     if (!call->site && call->admin->hindrance)
         admin_refuse(call, 503, ADMIN_HINDRANCE_FORMAT, call->admin->hindrance);
@@ -58,7 +59,7 @@ static void get_page(struct admin_call *call) {
     admin_refuse(call, 307, "The console is at /console/");
 }
 
-// The page shows the statistics of queues without knowing their names.
+// Lists the statistics of queues with their help texts, so that the page need not know their names.
 static void get_queue_stats(struct admin_call *call) {
     json_t *stats = json_object();
 #define STAT_SET(name, owner, type, member, metric, help) \

@@ -1,4 +1,4 @@
-// Whether a deleted topic may return.
+// Checks whether a deleted topic may be restored.
 #include <inttypes.h>
 #include <string.h>
 
@@ -54,7 +54,8 @@ static void on_neighbours(struct admin_call *call, rt_err err) {
     if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max)) tenant_room_claim(self);
 }
 
-// The request that has claimed the name has found room.
+// Checks the limits of topics, unless the name is already claimed: the request that claimed it has
+// passed them.
 static void room_claim(struct deleted_call *self) {
     if (self->release.path.size) return return_start(self);
     if (!self->topics_max) return tenant_room_claim(self);
@@ -113,7 +114,7 @@ static void data_begin(struct admin_call *call) {
     data_check(deleted_call_of(call));
 }
 
-// THE NAME. One belongs either to a partitioned topic, or to a topic without partitions.
+// THE NAME. A name belongs either to a partitioned topic, or to a topic without partitions.
 
 size_t deleted_returned_count(const struct deleted_call *self) {
     size_t count = 0;
@@ -182,7 +183,8 @@ void deleted_name_check(struct deleted_call *self, admin_handler *then) {
     if (admin_path(&self->call, "%s", deleted_whole_path(self))) admin_read(&self->call, on_whole);
 }
 
-// All logs are back. The steps that remain must not give the groups' offsets to a later topic.
+// Called when all logs are restored already. Refuses if the topic was deleted again, because the
+// remaining steps must not give the groups' offsets to a later topic.
 static void on_returned(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -287,7 +289,8 @@ static bool log_prepare(struct deleted_call *self, struct deleted_log *log) {
     return true;
 }
 
-// A partition that was deleted alone, and again with its topic, has two logs. The later one counts.
+// A partition that was deleted alone, and again with its topic, has two logs. The later one is
+// used.
 static bool partitions_take(struct deleted_call *self, bool accepts_gaps) {
     const json_t *whole = json_object_get(self->logs->kept, "whole");
     const json_int_t partitions = json_integer_value(json_object_get(whole, "partitions"));
@@ -307,7 +310,8 @@ static bool partitions_take(struct deleted_call *self, bool accepts_gaps) {
     self->count = count;
     if (!count) return REFUSE(self, 410, "No partition of it is kept");
     if (count == (size_t)partitions || returned == count) return true;
-    // A missing partition begins at offset 0, so the offsets of groups must not count for it.
+    // The topic gets a new id: a missing partition begins at offset 0, so the groups' offsets must
+    // not apply to it.
     self->keeps_id = false;
     const char *lack =
         rt_arena_print(self->call.arena, "Only %zu of its %" PRId64 " partitions are kept", count,

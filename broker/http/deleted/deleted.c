@@ -178,7 +178,8 @@ static void on_names(struct admin_call *call, rt_err err) {
     self->names = broker_kept_names_parse(call->steps.record.names,
                                           err ? 0 : call->steps.record.name_count, call->arena);
     if (is_of_all(call)) return self->then(call);
-    // Rules that cannot be read would hide every topic of the namespace.
+    // Refuses the call if the rules cannot be read, since they would then hide every topic of the
+    // namespace.
     const char *any = rt_arena_print(call->arena, "persistent://%s/t", space_of_path(call));
     if (!admin_is_superuser(call) && !admin_rules_are_known(call, rt_bytes_of(any))) return;
     const uint64_t space = broker_kept_hash(rt_bytes_of(space_of_path(call)));

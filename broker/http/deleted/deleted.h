@@ -12,9 +12,11 @@
 #include "broker/records/queues.h"
 #include "broker/service/rpc/remote.h"
 
-// In the record of a namespace that a return has created: the id of the deleted one.
+// A member in the record of a namespace that a restore has created: the id of the deleted
+// namespace.
 #define DELETED_SPACE_FORMER "geminga_formerId"
-// In the record of a partitioned topic while its partitions return: the id of the deleted topic.
+// A member in the record of a partitioned topic while its partitions are restored: the id of the
+// deleted topic.
 #define DELETED_WHOLE_RETURNING "geminga_returning"
 
 extern const struct admin_table admin_deleted_topics;
@@ -44,9 +46,9 @@ struct deleted_call {
     struct broker_name former, target;  // of the whole topic
     bool is_renamed, keeps_id, creates_space;
     int64_t topics_max;  // of the target's namespace
-    // The deletion of the record with which this or an earlier request holds the name: a claim
-    // (broker/names/restored_topics.h), or the marked partitioned topic. Without a path: there is
-    // none.
+    // The operation that deletes the record with which this or an earlier request holds the name: a
+    // claim (broker/names/restored_topics.h), or the marked partitioned topic. Its path is empty if
+    // there is no such record.
     struct meta_record_arguments release;
     bool is_taken;        // by another topic
     const char *refusal;  // during the release
@@ -85,7 +87,7 @@ void deleted_name_check(struct deleted_call *self, admin_handler *then);
 size_t deleted_returned_count(const struct deleted_call *self);
 // return.c
 void deleted_return_start(struct deleted_call *self);
-// Gives the name up unless a log has returned, and refuses the call with 409. Borrows `why`.
+// Gives the name up unless a log has been restored, and refuses the call with 409. Borrows `why`.
 void deleted_return_refuse(struct deleted_call *self, const char *why);
 
 // records.c. Results live in the call's arena, or are held.

@@ -1,4 +1,4 @@
-// The records of a topic that returns, made of the records kept at its deletion.
+// Builds the records of a restored topic from the records kept at its deletion.
 #include <inttypes.h>
 #include <string.h>
 
@@ -56,7 +56,8 @@ static json_t *member_copy(struct deleted_call *self, const char *key) {
     return deleted_hold(self, json_deep_copy(json_object_get(self->logs->kept, key)));
 }
 
-// The rules that deny have ended with the namespace, so its grants do not return either.
+// Builds the namespace's record without its grants, because its Deny rules ended with the
+// namespace.
 json_t *deleted_space_record(struct deleted_call *self) {
     json_t *space = member_copy(self, "space"), *grants;
     const char *kind;
@@ -102,7 +103,8 @@ static uint64_t random_id(struct deleted_call *self) {
     return id >> 1 | UINT64_C(1) << 32;
 }
 
-// A letter in front of the 16 digits of a nonce selects defaults.
+// Returns a nonce with 16 new random digits. Keeps a letter in front of them, which selects
+// defaults.
 static const char *nonce_renew(struct deleted_call *self, struct rt_bytes nonce) {
     enum { DIGITS = 16 };
     return rt_arena_print(self->call.arena, "%.*s%016" PRIx64,
@@ -148,7 +150,7 @@ static struct rt_bytes encoded(struct deleted_call *self, const struct broker_lo
     return kept;
 }
 
-// `queue_id` 0: the topic has no queue any more.
+// Builds the log's record. `queue_id` is 0 if the topic has no queue any more.
 static struct broker_log_record log_record(struct deleted_call *self, const struct deleted_log *log,
                                            uint64_t queue_id) {
     struct rt_arena *arena = self->call.arena;
@@ -185,7 +187,8 @@ const char *deleted_claim_mark(struct deleted_call *self) {
                           self->names.items->id);
 }
 
-// A claim has the id that its topic keeps, since a coordinator may cache it for groups' offsets.
+// Builds the claim's record. It already has the id that the topic will keep, since a coordinator
+// may cache that id for groups' offsets.
 struct rt_bytes deleted_claim_record(struct deleted_call *self) {
     const struct proto_ml_info info = log_record(self, self->logs, 0).info;
     struct proto_ml_property *all =

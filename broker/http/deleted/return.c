@@ -1,4 +1,4 @@
-// The steps by which a deleted topic returns, from the last to the first. Each can be repeated.
+// The steps that restore a deleted topic, from the last to the first. Each can be repeated.
 #include <string.h>
 
 #include "broker/auth/origin_notes.h"
@@ -45,7 +45,8 @@ void deleted_return_refuse(struct deleted_call *self, const char *why) {
     if (!goes_on(self, RT_OK)) return;
     struct meta_record_arguments *changes = rt_arena_zero(self->call.arena, 3, sizeof(*changes));
     size_t count = deleted_release_changes(self, changes);
-    // Another request may have brought the first log back since this one read the kept records.
+    // Checks the kept record's version, because another request may have restored the first log
+    // since this one read it.
     changes[count++] = (struct meta_record_arguments){.verb = META_RECORD_CHECK,
                                                       .path = rt_bytes_of(self->logs->path),
                                                       .version = self->logs->version};
@@ -91,7 +92,7 @@ static void on_group(struct broker_remote_call *remote, const struct broker_refu
     const bool has_offset =
         !refusal && answer.size == 1 &&
         (answer.data[0] == BROKER_MIRROR_CHANGED || answer.data[0] == BROKER_MIRROR_OUTDATED);
-    // The coordinator may not have seen the topic yet.
+    // Retries, because the coordinator may not have seen the topic yet.
     if (!has_offset && ++self->tries < GROUP_TRIES)
         return pause_begin(self, group_next, RT_RETRY_SHORT.first_ms);
     if (refusal)
@@ -125,7 +126,7 @@ static void on_recalled(struct broker_remote_call *remote, const struct broker_r
     const bool has_committed = !rt_reader_failed(&reader);
     // A name alone must not give an offset to a group of another namespace.
     if (!has_committed && self->is_foreign && group_recall(self, false)) return;
-    // A later commit is one on a successor of the topic.
+    // A commit after the deletion belongs to a later topic of this name.
     const bool is_own = committed_ms <= self->logs[self->at].deleted_ms + CLOCK_MARGIN_MS;
     if (has_committed && is_own && last >= 0 && last < json_integer_value(offset_of(self)))
         json_integer_set(offset_of(self), last);
@@ -193,7 +194,8 @@ static void whole_open(struct deleted_call *self) {
 
 static void log_next(struct deleted_call *self);
 
-// The commit may have failed as the repetition of one that has succeeded.
+// Checks whether the log is restored already, because the commit may have failed as the retry of
+// one that succeeded.
 static void on_witness(struct broker_steps *steps, rt_err err) {
     struct deleted_call *self = rt_container_of(steps, struct deleted_call, call.steps);
     struct admin_call *call = &self->call;
@@ -238,8 +240,9 @@ static void changes_make(struct deleted_call *self) {
     if (admin_path(call, "%s", folder)) admin_create(call, NULL, log_commit);
 }
 
-// BINDINGS. A queue under another name gets none, or a copy for inspection would fill with new
-// messages. If an exchange is deleted after this look, the sweep of orphans removes its binding.
+// BINDINGS. A queue restored under another name gets none, or a copy for inspection would fill with
+// new messages. If an exchange is deleted after this check, the sweep of orphans removes its
+// binding.
 
 static void binding_next(struct deleted_call *self);
 
@@ -281,8 +284,8 @@ static void on_origin_removed(struct ledger_store_op *op, rt_err err) {
     if (goes_on(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err)) origin_next(self);
 }
 
-// The collector of orphans would look for the ledger in the record of the former name, and reports
-// of damage would name that topic.
+// Removes the former topic's name from the ledger's metadata. Otherwise the collector of orphans
+// would look for the ledger in that topic's record, and reports of damage would name that topic.
 static void origin_remove(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
     const struct broker_kept_ledger ledger = self->logs[self->at].content.ledgers[self->inner];
@@ -343,7 +346,8 @@ static void folder_create(struct admin_call *call, rt_err err) {
         admin_create(call, NULL, on_folder);
 }
 
-// Unlike __change_events, this record is in force at once, and without a topic.
+// Stores the topic's policies in a metadata record. Unlike __change_events, that is in force at
+// once, and needs no topic.
 static void policies_store(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     json_t *policies = deleted_policies_record(self);
@@ -383,8 +387,9 @@ static void schema_next(struct deleted_call *self) {
     rt_buf_fini(&id);
 }
 
-// Rules that deny the former name, or the sources of its dead letters, hold for it again. Those
-// sources were deleted with the topic, so they count as unknown (broker/auth/origins.h).
+// Stores the restored topic's origins, so that rules that deny its former name, or the sources of
+// its dead letters, apply to it again. The record of those sources was deleted with the topic, so
+// they count as unknown (broker/auth/origins.h).
 static bool origins_note(struct deleted_call *self, const struct broker_auth *auth) {
     bool has_origins = false;
     for (size_t i = 0; i < self->count; i++)
@@ -410,8 +415,9 @@ static void origins_await(struct broker_origins_wait *wait) {
                  "The origins of the topic were not stored; see the broker's log");
 }
 
-// THE NAME is claimed first, so that no other topic gets any of the above. The check is then
-// repeated, since a topic of the other kind, with or without partitions, has another record.
+// THE NAME is claimed first, so that no other topic gets the records of the steps above. The name
+// is then checked again, since a topic of the other kind, with or without partitions, has another
+// record.
 
 static void on_name_held(struct admin_call *call) {
     struct deleted_call *self = deleted_call_of(call);

@@ -4,7 +4,7 @@
 
 // HEADER FIELDS
 
-// Returns the size of `bytes` if they do not contain `wanted`.
+// Returns the offset of `wanted` in `bytes`, or the size of `bytes` if it is absent.
 static size_t offset_of(struct rt_bytes bytes, struct rt_bytes wanted) {
     const uint8_t *at =
         bytes.size ? memmem(bytes.data, bytes.size, wanted.data, wanted.size) : NULL;
@@ -47,8 +47,8 @@ static struct rt_bytes value_take(struct rt_bytes *rest) {
     return value;
 }
 
-// Finds a parameter in a value of the form `type; name=value; ...`. Empty: it is missing, or the
-// value has another type.
+// Finds a parameter in a value of the form `type; name=value; ...`. Returns an empty text if it is
+// missing, or the value has another type.
 static struct rt_bytes parameter_of(struct rt_bytes rest, const char *type, const char *name) {
     bool has_type = is_word(take_until(&rest, RT_BYTES_LITERAL(";")), type);
     while (has_type && rest.size) {
@@ -59,8 +59,8 @@ static struct rt_bytes parameter_of(struct rt_bytes rest, const char *type, cons
     return RT_BYTES("", 0);
 }
 
-// `head` begins behind a boundary. An encoding such as base64 is refused, because the encoded bytes
-// would be taken for the content.
+// Parses the headers of a part; `head` begins after a boundary. An encoding such as base64 is
+// refused, because the encoded bytes would be taken for the content.
 static bool head_parse(struct rt_bytes head, struct rt_bytes *name) {
     if (trimmed(take_until(&head, CRLF)).size) return false;
     *name = RT_BYTES("", 0);

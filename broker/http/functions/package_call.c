@@ -7,7 +7,7 @@
 #include "runtime/log.h"
 #include "runtime/utf8.h"
 
-// A call holds up to 2 MiB and a thread.
+// Calls are limited because each holds up to 2 MiB and a thread.
 enum { CALLS_MAX = 128, ROLE_CALLS_MAX = 32, FILE_NAME_SIZE_MAX = 255 };
 
 // NAMES

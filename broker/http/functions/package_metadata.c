@@ -144,7 +144,7 @@ static json_t *class_read(struct decoder *d, unsigned depth) {
     return class;
 }
 
-// What a hash map writes behind its fields: a block with its size, then keys and values.
+// Reads what a hash map writes after its fields: a block with its size, then keys and values.
 static void entries_read(struct decoder *d, json_t *object, unsigned depth) {
     for (uint8_t tag; (tag = rt_read_u8(&d->r)) != TAG_BLOCK_END && !rt_reader_failed(&d->r);) {
         if (tag == TAG_BLOCK) {

@@ -10,8 +10,8 @@
 // The limit of a client's JSON. Its stored form is less than twice as large.
 enum { PACKAGE_METADATA_SIZE_MAX = 32 << 10 };
 
-// Both return a new object with the known members that are not null. NULL: the input is malformed,
-// or a member has the wrong type.
+// Both return a new object with the known members that are not null, or NULL if the input is
+// malformed or a member has the wrong type.
 json_t *package_metadata_parse(struct rt_bytes json);
 json_t *package_metadata_decode(struct rt_bytes stored);
 // `metadata` is a result of package_metadata_parse.

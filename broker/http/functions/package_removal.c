@@ -28,7 +28,8 @@ static void on_removed(struct rt_work *work) {
                  self->access.path, rt_err_text(self->err));
 }
 
-// A namespace with a cluster in its name has no packages, and its path would be that of a package.
+// Skips a namespace with a cluster in its name: it has no packages, and its path would be that of a
+// package.
 void admin_packages_remove(struct admin_call *call, const char *tenant, const char *space,
                            admin_step *next) {
     if (!call->site->config->functions.stores_packages || !package_is_folder_name(tenant) ||

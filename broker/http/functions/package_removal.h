@@ -6,7 +6,8 @@
 
 #include "broker/http/call/call.h"
 
-// If the folder fails, refuses the call instead of calling `next`, which may run at once.
+// Deletes a namespace's packages, then calls `next`, perhaps at once. If an operation on the folder
+// fails, refuses the call instead.
 void admin_packages_remove(struct admin_call *call, const char *tenant, const char *space,
                            admin_step *next);
 

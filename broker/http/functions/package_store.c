@@ -60,7 +60,8 @@ static bool is_abandoned(const struct package_access *a, const char *name) {
     return strcmp(broker + 1, a->broker) == 0 || began_s + SCRATCH_AGE_MAX_S < wall_s(a);
 }
 
-// What cannot be removed only takes space, and the next start tries again.
+// Ignores failures to remove old scratch files: they only take space, and the next start tries
+// again.
 rt_err package_store_open_now(struct package_access *a) {
     const char *scratch = joined(a, a->root, SCRATCH);
     struct rt_dir_listing listing;
@@ -165,7 +166,7 @@ rt_err package_owner_delete_now(struct package_access *a) {
 // LISTS
 
 // Appends the names of the subfolders that `find` accepts. Without `names` it stops at the first.
-// RT_ENOTFOUND: there is none.
+// Fails with RT_ENOTFOUND if there is none.
 static rt_err children_find(struct package_access *a, const char *folder,
                             rt_err (*find)(struct package_access *, const char *),
                             struct rt_buf *names) {
@@ -212,7 +213,7 @@ rt_err package_upload_write_now(struct package_access *a) {
     return err;
 }
 
-// No version has "@" in its name.
+// The anchor's name begins with "@", which no version has in its name.
 rt_err package_upload_prepare_now(struct package_access *a) {
     rt_err err = package_upload_write_now(a);
     if (!err) err = rt_file_sync_now(a->file);
@@ -234,7 +235,7 @@ rt_err package_upload_commit_now(struct package_access *a) {
     rt_err err = rt_path_rename_now(a->machine, a->scratch, target);
     if (err) return err;
     err = rt_dir_sync_now(a->machine, parent_of(a));
-    // A version that may not be durable is taken back; the client gets the first error.
+    // Undoes the rename if the version may not be durable; the client gets the first error.
     if (err) RT_IGNORE(rt_path_rename_now(a->machine, folder_of(a), a->scratch));
     return err;
 }

@@ -16,7 +16,7 @@
 enum { PACKAGE_TYPES = 3 };
 extern const char *const package_types[PACKAGE_TYPES];
 
-// The state of one operation. It begins zeroed but for the first four fields.
+// The state of one operation. It begins zeroed except for the first four fields.
 struct package_access {
     struct rt_machine *machine;
     const char *root;
@@ -37,7 +37,7 @@ typedef rt_err package_job(struct package_access *access);
 
 // Creates the root. Removes what this broker has left in .scratch, and what is older than a day.
 rt_err package_store_open_now(struct package_access *access);
-// Runs one of the jobs below. RT_ENOTFOUND: the version is missing, but the root is there.
+// Runs one of the jobs below. RT_ENOTFOUND means that the version is missing while the root exists.
 rt_err package_job_run_now(struct package_access *access, package_job *job);
 // Closes the archive and removes an unfinished upload. Every transfer ends with this job.
 rt_err package_release_now(struct package_access *access);
@@ -53,7 +53,8 @@ rt_err package_names_list_now(struct package_access *access);
 
 // The first and the last job of an upload return RT_EEXIST if the version exists. Writing empties
 // `data`. Preparing writes the rest and `metadata`, and creates the anchor. The version is durable
-// when the commit returns. RT_ENOTFOUND: the namespace's packages were deleted, with the anchor.
+// when the commit returns. The commit fails with RT_ENOTFOUND if the namespace's packages were
+// deleted, with the anchor.
 rt_err package_upload_begin_now(struct package_access *access);
 rt_err package_upload_write_now(struct package_access *access);
 rt_err package_upload_prepare_now(struct package_access *access);

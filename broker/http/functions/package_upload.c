@@ -34,9 +34,10 @@ static void on_released(struct package_call *package, rt_err err) {
     admin_refuse(&package->call, self->status, "%s", self->reason);
 }
 
-// THE COMMIT. A namespace's deletion marks its record before its packages go. The upload sets its
-// anchor, finds no mark, and then commits. So a deletion removes the version or the anchor, without
-// which the commit fails. Nothing has to be undone, so a crash leaves no version behind.
+// THE COMMIT. Deleting a namespace marks its record first and then deletes its packages. The upload
+// creates its anchor folder, checks that there is no mark, and then commits. So a deletion removes
+// either the version or the anchor, without which the commit fails. Nothing has to be undone, so a
+// crash leaves no version behind.
 
 static struct package_upload *upload_of_steps(struct broker_steps *steps) {
     return rt_container_of(steps, struct package_upload, package.call.steps);
@@ -189,7 +190,7 @@ static void on_space(struct broker_steps *steps, rt_err err) {
     package_call_run(package, package_upload_begin_now, on_begun);
 }
 
-// The steps keep the path for the second read.
+// Reads the namespace's record first. call->steps keeps its path for the second read.
 void package_upload_start(struct admin_call *call) {
     if (package_call_begin(call) &&
         admin_path(call, "/admin/policies/%s/%s", admin_param(call, "tenant"),

@@ -128,7 +128,8 @@ static void row_add(struct admin_metric_rows *rows, enum admin_metric_kind kind,
     memcpy((uint8_t *)row->values + values_size, rows->labels.data, head.label_size);
 }
 
-// Users of Kafka and RocketMQ know a topic without its namespace, and partitions by their numbers.
+// Adds labels as users of Kafka and RocketMQ know them: the topic without its namespace, and the
+// partition's number.
 static void partition_labels_add(struct rt_buf *labels, const struct broker_name *topic,
                                  enum broker_audience audience) {
     const int partition = topic->partition < 0 ? 0 : topic->partition;
@@ -143,7 +144,7 @@ static void partition_labels_add(struct rt_buf *labels, const struct broker_name
                  audience == BROKER_AUDIENCE_SHARE_GROUP ? "share" : "consumer");
 }
 
-// ADMIN_METRIC_KINDS: it has no row of a group.
+// Returns the kind of group row for this audience, or ADMIN_METRIC_KINDS if it has none.
 static enum admin_metric_kind group_kind_of(enum broker_audience audience) {
     if (broker_audience_is_of_kafka(audience)) return ADMIN_METRIC_KAFKA_GROUP;
     if (audience == BROKER_AUDIENCE_ROCKETMQ_GROUP || audience == BROKER_AUDIENCE_POP_GROUP)
@@ -216,7 +217,7 @@ void admin_metric_rows_add(struct admin_metric_rows *rows, const char *cluster,
 
 // PRINTING
 
-// Returns the beginning of the text, which ends at `end`.
+// Prints an integer backwards, so that it ends at `end`. Returns the beginning of the text.
 static char *whole_print(int64_t value, char *end) {
     uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
     do {
@@ -244,7 +245,7 @@ static double row_value(const struct row *row, unsigned column) {
     return row->values[before];
 }
 
-// `start`: name and "{"
+// Prints one sample. `start` is the metric's name followed by "{".
 static void row_print(const struct row *row, struct rt_bytes start, unsigned column,
                       struct rt_buf *out) {
     int count = __builtin_popcountll(row->filled[0]) + __builtin_popcountll(row->filled[1]);

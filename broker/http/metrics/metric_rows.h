@@ -26,7 +26,7 @@ struct admin_metric_rows {  // begins zeroed
     struct metric_block *first[ADMIN_METRIC_KINDS], *last[ADMIN_METRIC_KINDS];
     uint64_t groups;       // one for each partition of a group, also beyond the limit
     struct rt_buf labels;  // private from here
-    // Where printing goes on.
+    // The position at which printing continues.
     const struct metric_block *block;
     size_t family, at;
     unsigned column;

@@ -304,7 +304,8 @@ static void scrape_drained(struct rt_http_drain *drain) {
     rt_defer(rt_http_loop(scrape->call.http), &scrape->task);
 }
 
-// Clients that do not read must not keep Prometheus out. Returns whether one was disconnected.
+// Disconnects the longest-stalled scrape, so that clients that do not read cannot keep Prometheus
+// out. Returns whether it did.
 static bool stalled_scrape_end(struct broker_admin *admin) {
     if (rt_list_is_empty(&admin->stalled_scrapes)) return false;
     struct scrape *oldest = rt_container_of(admin->stalled_scrapes.next, struct scrape, stalled);
@@ -321,7 +322,8 @@ static bool may_see_names(const struct admin_call *call) {
     return call->role && (admin_is_superuser(call) || admin_is_metrics_role(call));
 }
 
-// A standby has no users, so it cannot check the login that its other metrics need.
+// Replies with the pair's metrics only. A standby has no users, so it cannot check the login that
+// its other metrics need.
 static void pair_metrics_reply(struct admin_call *call) {
     struct rt_buf page = {0};
     call->admin->pair->metrics_print(call->admin->pair, &page);
@@ -332,8 +334,8 @@ static void pair_metrics_reply(struct admin_call *call) {
 static void get_metrics(struct admin_call *call) {
     struct scrape *scrape = rt_container_of(call, struct scrape, call);
     struct rt_loop *loop = rt_http_loop(call->http);
-    // Scripts take any answer as a sign that the admin API is ready, too, so it is refused until
-    // then. A cluster whose role keeps it from serving is ready as it is.
+    // Refuses scrapes until the admin API is ready, because scripts take any response as a sign
+    // that it is. A cluster whose role keeps it from serving counts as ready.
     if (!call->site && !call->admin->hindrance)
         return admin_refuse(call, 503, "The broker is starting");
     if (!call->site && call->admin->guards_metrics) return pair_metrics_reply(call);

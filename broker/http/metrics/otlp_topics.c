@@ -14,7 +14,7 @@ enum { ATTRIBUTES = 7 };  // field of a data point
 enum kind { GAUGE, SUM, COUNTER };
 
 #define T "pulsar.broker.topic."
-// `family` is the same metric at /metrics. That of subscriptions is added up for the topic.
+// `family` is the same metric at /metrics. A metric of subscriptions is summed over the topic.
 static const struct row {
     const char *name, *unit, *family;
     enum kind kind;

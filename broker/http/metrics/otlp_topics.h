@@ -13,7 +13,7 @@ enum { OTLP_TOPIC_METRICS_MAX = 32 };
 struct otlp_topics {
     struct otlp_metric metrics[OTLP_TOPIC_METRICS_MAX];
     size_t count;  // of the metrics
-    // Of the table's rows; NULL: not searched yet.
+    // The metric family of each row of the table; NULL until it has been looked up.
     const struct admin_metric_family *families[OTLP_TOPIC_METRICS_MAX];
     uint64_t now_ns;
 };

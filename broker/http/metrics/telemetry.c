@@ -122,7 +122,8 @@ static void round_go_on(struct telemetry *self) {
     shard_visit(self, slice_take);
 }
 
-// The seconds of Retry-After, or else a pause that doubles; its random half keeps brokers apart.
+// Returns the pause before a retry: the seconds of Retry-After, or else an exponential backoff,
+// whose jitter keeps brokers apart.
 static uint64_t pause_draw(struct telemetry *self) {
     struct rt_bytes given = rt_fetch_field(&self->fetch, "retry-after");
     char text[8] = {0}, *end = NULL;
@@ -132,7 +133,8 @@ static uint64_t pause_draw(struct telemetry *self) {
     return rt_retry_ns(self->loop, RT_RETRY_NORMAL, self->tries);
 }
 
-// OTLP allows to repeat a request after these statuses only, or without an answer.
+// Schedules a retry if OTLP allows one: only after these statuses, or without a response. Returns
+// whether it did.
 static bool retry_plan(struct telemetry *self, rt_err err) {
     int status = self->fetch.status;
     bool may_pass = err || status == 429 || status == 502 || status == 503 || status == 504;
@@ -160,7 +162,8 @@ static void on_answer(struct rt_fetch *fetch, rt_err err) {
                     "why=\"%s\"",
                     self->settings.url_shown, fetch->status, err ? fetch->why.text : "");
     self->is_failure_logged |= !is_taken;
-    // A refusal of this body says nothing about those of the other topics.
+    // Goes on after 400 and 413 too: a refusal of this body says nothing about the bodies for other
+    // topics.
     if (is_taken || fetch->status == 400 || fetch->status == 413) return round_go_on(self);
     round_end(self);
 }

@@ -417,7 +417,7 @@ const struct admin_metric_family admin_metric_families[] = {
      .of_writes = true, .index = 7},
     {"pulsar_entry_size_le_overflow", entry_size, .help = "Entries stored, by size in bytes",
      .of_writes = true, .index = 8},
-    // The name in Pulsar's dashboards.
+    // The same metric, under the name that Pulsar's dashboards use.
     {"pulsar_entry_size_overflow", entry_size, .help = "Entries stored, by size in bytes",
      .of_writes = true, .index = 8},
     {"pulsar_entry_size_sum", entry_size_sum,

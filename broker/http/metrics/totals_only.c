@@ -4,7 +4,7 @@
 
 #include "runtime/text/comma_list.h"
 
-// No client chooses the values of these labels. A series with any other label is withheld, so a new
+// The labels whose values no client chooses. A series with any other label is withheld, so a new
 // label cannot leak.
 static const char public_labels[] =
     "cluster, loop, le, quantile, version, listener, success, bookie, bookie_zone, pool, kind, "

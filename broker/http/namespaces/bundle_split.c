@@ -33,8 +33,8 @@ static struct rt_bytes space_of(struct admin_call *call) {
                                       admin_param(call, "namespace")));
 }
 
-// CHANGING THE RECORD. It may have other bundles by now, for example after another split, and they
-// are kept. If it has none, those that were read apply.
+// CHANGING THE RECORD. If it has other bundles by now, for example after another split, these are
+// kept. If it has none, the bundles that were read earlier are used.
 
 static bool bundles_change(struct admin_call *call, json_t *record) {
     const struct split_call *own = split_of(call);
@@ -56,7 +56,8 @@ static bool bundles_change(struct admin_call *call, json_t *record) {
     return false;
 }
 
-// Pulsar's extensible load manager ignores the parameter, too.
+// Returns whether to unload the bundle. With the extensible load manager the parameter is ignored,
+// as in Pulsar.
 static bool unloads(struct admin_call *call) {
     return admin_query_is_true(call, "unload", false) &&
            !broker_owners_transfer(call->site->owners);
@@ -98,8 +99,8 @@ static void split_here(struct admin_call *call) {
         record_change(call);
 }
 
-// As in Pulsar, the call succeeds without a change if there is no boundary. With Pulsar's
-// extensible load manager, or to unload it, the owner splits a bundle.
+// As in Pulsar, the call succeeds without a change if there is no boundary. The bundle's owner does
+// the split with Pulsar's extensible load manager, or if the bundle is to be unloaded.
 static void split(struct admin_call *call) {
     struct split_call *own = split_of(call);
     if (!own->boundary_count) return admin_reply_empty(call);
@@ -150,7 +151,8 @@ static bool is_in_namespace(struct admin_call *call, const struct broker_topic *
            rt_bytes_equal(topic->name.space, rt_bytes_of(admin_param(call, "namespace")));
 }
 
-// On the loop of the namespace's non-persistent topics, since these are in no record.
+// Hashes the namespace's topics. Runs on the loop of its non-persistent topics, since these are in
+// no record.
 static void topics_hash(struct admin_call *call) {
     struct split_call *own = split_of(call);
     const struct broker_topic *topic = call->site->topics->items;

@@ -221,7 +221,7 @@ static void move(struct admin_call *call) {
                             "The destination broker %s is not active any more: name another one",
                             self->destination);
     (void)broker_urls_read(peer->record, "", call->arena, &urls);
-    // Of parameters with one name, the first counts.
+    // Puts the new `attempts` first, because the first of several parameters with one name is used.
     const char *path = rt_arena_print(call->arena, "%s?attempts=%lu&%s", rt_http_path(call->http),
                                       self->attempts + 1, rt_http_query_text(call->http));
     self->shares.forward = (struct admin_forward){.done = on_moved};
@@ -239,8 +239,8 @@ static void on_new_owner(struct admin_call *call) {
                  self->destination);
 }
 
-// A transfer also ends if the bundle had no owner, or if the leader has given it to another broker
-// because the destination died.
+// Checks who owns the bundle now, because a transfer also ends if the bundle had no owner, or if
+// the leader has given it to another broker after the destination died.
 static void transfer_check(struct unload_call *self) {
     struct admin_search *search = search_of(self, false);
     search->here = search->elsewhere = on_new_owner;

@@ -104,13 +104,15 @@ static bool space_share(struct admin_call *call, json_t *record) {
     return true;
 }
 
-// The mark follows the options, so that an excluded kind does not travel in between.
+// Marks the namespace as shared only after its options are stored, so that an excluded kind is not
+// replicated in between.
 static void options_stored(struct admin_call *call, rt_err err) {
     if (err || !self_of(call)->is_inherited) return admin_finish(call, err);
     if (admin_space_path(call)) admin_update(call, space_share, admin_finish_space);
 }
 
-// The time makes earlier deletions late, so a call that changes nothing keeps it.
+// Stores the options with the current time, but only if they have changed: a new time makes earlier
+// deletions count as late.
 static void options_compare(struct admin_call *call, rt_err err) {
     json_t *former = NULL;
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);

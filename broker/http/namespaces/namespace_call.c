@@ -30,8 +30,8 @@ static void many_deleted(struct topic_call *topic) {
     names_run(topic);
 }
 
-// System topics go last. They have the policies of the others, with the credentials that are needed
-// to delete offloaded ledgers.
+// Deletes the topics, system topics last. These hold the policies of the others, with the
+// credentials that are needed to delete offloaded ledgers.
 static void many_delete(struct admin_call *call) {
     struct namespace_call *self = namespace_call_of(call);
     struct broker_name *names = rt_arena_zero(call->arena, self->name_count + 1, sizeof(*names));

@@ -43,7 +43,7 @@ static inline struct namespace_call *namespace_call_of(struct admin_call *call) 
 }
 
 // Runs `each` for every topic, including single partitions and non-persistent topics. Then runs
-// `last`, which has to answer; NULL: answers 204.
+// `last`, which has to answer; if it is NULL, answers 204.
 void space_run(struct namespace_call *self, topic_step *each, topic_step *last);
 
 // Whether a namespace of :tenant, whose record was read last, may be deleted in this cluster.

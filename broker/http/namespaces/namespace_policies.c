@@ -16,7 +16,7 @@ static const struct broker_policy *policy_of(struct admin_call *call) {
 
 // GET
 
-// Returns the broker's setting where Pulsar answers with it, and else `value`.
+// Returns the broker's setting for the policies where Pulsar does so, and otherwise `value`.
 static json_t *value_in_force(struct admin_call *call, const char *path, json_t *value) {
     const struct broker_settings *settings = &call->site->topics->spaces.settings;
     if (!value && strcmp(path, "isAllowAutoUpdateSchema") == 0)
@@ -62,7 +62,8 @@ static bool fits_quotas(const json_t *record, const json_t *retention) {
     return broker_retention_fits(retention, json_object_get(record, "backlog_quota_map"));
 }
 
-// `former` is from before the properties of the record were changed.
+// Records the time if keeps_queues_local has changed. `former` is from before the record's
+// properties were changed.
 static void sharing_compare(struct admin_call *call, json_t *record, struct broker_sharing former) {
     if (broker_sharing_of(record).keeps_queues_local != former.keeps_queues_local)
         broker_sharing_note_change(record, broker_stats_now_ms(call->site->topics));
@@ -89,7 +90,7 @@ static bool policy_change(struct admin_call *call, json_t *record) {
         if (!call->body) json_object_del(clusters, call->site->cluster);
         json_decref(value);
     } else if (policy->value == &broker_value_text_map && call->body) {
-        // The body stays as it is: after a conflict it is merged with a newer record.
+        // Merges into a copy, because after a conflict the body is merged with a newer record.
         json_t *merged = json_copy(value);
         json_object_update_missing(merged, json_object_get(record, policy->namespace.member));
         json_object_set_new(record, policy->namespace.member, merged);

@@ -2,7 +2,7 @@
 // its records are deleted, one group after the other, and the namespace's own record last. So a
 // deletion that was interrupted can be repeated. If a record must not have children but has some,
 // the topics are listed again. A forced deletion pauses first, so that other brokers see the mark.
-// Any other one removes the mark again if users have topics in the namespace.
+// An unforced one removes the mark again if users have topics in the namespace.
 #include <string.h>
 
 #include "broker/http/functions/package_removal.h"
@@ -46,7 +46,7 @@ static const struct record {
     {"/loadbalance/bundle-data", "", DELETED},
     {"/admin/local-policies", "", END_DELETION},
     {"/namespace", "", OWNERS},
-    // Until now, an owner that had not seen the mark could create topics.
+    // Up to this step, an owner that had not seen the mark could still create topics.
     {"/managed-ledgers", "/persistent", END_DELETION},
     {"/managed-ledgers", "", END_DELETION},
     {"/admin/listener-documents", "", DELETED},
@@ -90,7 +90,7 @@ static void unmarked(struct admin_call *call, rt_err err) {
     namespace_call_of(call)->removed(call, err && err != RT_ENOTFOUND ? err : RT_EBUSY);
 }
 
-// The namespace is not empty and stays.
+// Gives up the deletion because the namespace is not empty, and removes its mark.
 static void removal_end(struct namespace_call *self) {
     if (!self->is_marked) return self->removed(&self->topic.call, RT_EBUSY);
     if (space_path(self)) admin_update(&self->topic.call, unmark, unmarked);
@@ -102,7 +102,8 @@ static bool has_cluster(const struct namespace_call *self) {
     return broker_namespace_cluster(rt_bytes_of(self->space)).size > 0;
 }
 
-// Records of schemas do not name the cluster, so other namespaces may have some in the same place.
+// Returns whether the current record may keep children. Records of schemas do not name the cluster,
+// so other namespaces may have some in the same place.
 static bool may_have_children(const struct namespace_call *self) {
     enum children children = records[self->at].children;
     return children == KEPT || (children == SCHEMAS && has_cluster(self));
@@ -235,7 +236,7 @@ static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **va
     uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(self->topic.call.steps.service->loop));
     (void)item;
     (void)why;
-    // Each deletion is later than the one before, also by a clock that is behind.
+    // Each deletion gets a later time than the one before, even if this clock is behind.
     const json_int_t now_ms = (json_int_t)(now_ns / RT_NS_PER_MS);
     const json_int_t former_ms = json_integer_value(json_object_get(*value, "ms"));
     const bool is_behind = now_ms <= former_ms && former_ms < INT64_MAX;
@@ -244,7 +245,8 @@ static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **va
     return RT_OK;
 }
 
-// A full table does not keep namespaces from being deleted.
+// Goes on even if the time could not be stored, so that a full table does not keep namespaces from
+// being deleted.
 static void on_end_noted(struct broker_table_edit *edit, rt_err err) {
     struct namespace_call *self = rt_container_of(edit, struct namespace_call, end_edit);
     if (err) return self->removed(&self->topic.call, err);
@@ -329,8 +331,9 @@ static bool root_touch(struct admin_call *call, json_t *record) {
     return true;
 }
 
-// A new version of each root stops the creations that have read the namespace before its mark.
-// RT_EAGAIN: other deletions have written the root at every attempt, which has the same effect.
+// Writes each root, whose new version stops topic creations that read the namespace before it was
+// marked. RT_EAGAIN is fine: other deletions have written the root at every attempt, which has the
+// same effect.
 static void root_next(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     if (err && err != RT_ENOTFOUND && err != RT_EAGAIN) return self->removed(call, err);
@@ -351,8 +354,8 @@ static void space_mark(struct namespace_call *self) {
     if (space_path(self)) admin_update(&self->topic.call, mark, marked);
 }
 
-// The log of a state machine is a system topic, but holds messages or offsets of other
-// namespaces.
+// Returns whether the topic is a system topic that is deleted with its namespace. The log of a
+// state machine is not, because it holds messages or offsets of other namespaces.
 static bool ends_with_namespace(const struct namespace_call *self, struct rt_bytes local) {
     return broker_local_name_is_system(self->tenant, self->space, local) &&
            !broker_local_is_machine_log(local);

@@ -73,9 +73,9 @@ static void get_space(struct admin_call *call) {
     admin_bundles(call, space_bundles);
 }
 
-// CREATING. The client's policies are put over the defaults.
+// CREATING. The client's policies override the defaults.
 
-// Returns the cluster in the name of a namespace. "": there is none, or it is "global".
+// Returns the cluster in the name of a namespace, or "" if there is none or it is "global".
 static const char *own_cluster(struct admin_call *call) {
     const char *cluster = admin_path_is_old(call) ? admin_param(call, "cluster") : "";
     return strcmp(cluster, "global") == 0 ? "" : cluster;
@@ -149,7 +149,8 @@ static void spaces_counted(struct admin_call *call, rt_err err) {
     if (admin_space_path(call)) admin_create(call, call->body, space_created);
 }
 
-// The policies were checked. A name of the first version has a cluster, too.
+// Checks the tenant, after the policies were checked. A v1 name includes a cluster, which the
+// tenant must allow.
 static void tenant_for_new(struct admin_call *call, rt_err err) {
     const char *own = own_cluster(call), *name = admin_param(call, "tenant");
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
@@ -254,7 +255,7 @@ static void post_replication(struct admin_call *call) {
                            replication_write);
 }
 
-// ALLOWED CLUSTERS, which are a part of the tenant's: the clusters that replication may be set to
+// ALLOWED CLUSTERS: the subset of the tenant's clusters that replication may be set to
 
 static bool allowed_change(struct admin_call *call, json_t *record) {
     const char *missing =

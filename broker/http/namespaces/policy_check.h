@@ -16,7 +16,7 @@ void admin_policy_check(struct admin_call *call, const struct broker_policy *pol
 // call->body is the record of a namespace. Members that are no policy are left as they are.
 void admin_policies_check(struct admin_call *call, admin_handler *next);
 
-// Returns the kind of backlog quota that the query names. NULL: refused, it is unknown.
+// Returns the kind of backlog quota that the query names, or NULL after refusing an unknown kind.
 const char *admin_quota_kind(struct admin_call *call);
 // Whether the lists of clusters in a namespace's record allow these; else refuses the call.
 bool admin_space_allows_clusters(struct admin_call *call, const json_t *record,

@@ -18,13 +18,15 @@ static bool adopt(struct admin_call *call, json_t *record) {
         admin_refuse(call, 409, "Not adopted: %s", why.text);
         return false;
     }
-    // No other cluster has subscriptions that this one may have lost.
+    // Finishes at once without partner clusters, since no other cluster has subscriptions that this
+    // one may have lost.
     if (!rt_container_of(call, struct adopt_call, call)->has_partners)
         (void)offload_custody_finish(storage, record);
     return true;
 }
 
-// A cluster without a record may still meet the claim of its original, so it gets an epoch, too.
+// Finds out whether there are partner clusters. A cluster without a record gets an epoch too,
+// because it may still find its original's claim.
 static void on_clusters(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_finish(call, err);
     for (size_t i = 0; !err && i < call->steps.record.name_count; i++) {
@@ -40,7 +42,7 @@ static void adoption_store(struct admin_call *call) {
     if (admin_path(call, "/admin/clusters")) admin_list(call, on_clusters);
 }
 
-// The custody has noted the time of the claim.
+// Stores the adoption if the custody has learnt the time of the original's claim.
 static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
     struct admin_call *call = &rt_container_of(ask, struct adopt_call, ask)->call;
     (void)err;  // a copy is always denied
@@ -50,7 +52,8 @@ static void on_source_asked(struct offload_custody_ask *ask, rt_err err) {
         "Not adopted: the place of the backup has not told whether the original is running");
 }
 
-// The original has left its claim at the place of the backup, which a copy may not use otherwise.
+// Reads the original's claim at the place of the backup. A copy may not use that place for anything
+// else.
 static void source_ask(struct admin_call *call, rt_err err) {
     struct offload_custody_ask *ask = &rt_container_of(call, struct adopt_call, call)->ask;
     const struct broker_config_backup *config = &call->site->config->backup;

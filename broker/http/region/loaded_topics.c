@@ -1,5 +1,5 @@
-// The loaded topics in a tally. A replicator's backlog counts entries, among them markers and what
-// has come from other clusters, so it is read to find the messages that would be lost.
+// Adds the loaded topics to a tally. A replicator's backlog counts entries, including markers and
+// entries from other clusters, so it is read to find the messages that would be lost.
 #include <string.h>
 
 #include "broker/http/region/topics.h"
@@ -18,7 +18,8 @@ enum { COMPARISON_POLLS = 200 };
 // Polled because each namespace compares with each other cluster on its own, and nothing reports
 // the end of the last comparison.
 enum { COMPARISON_POLL_MS = 10 };
-// What is read of one backlog, and of all on a loop. The rest is estimated from that.
+// Limits on what is read of one backlog, and of all backlogs on a loop. The rest is estimated from
+// that sample.
 enum { SAMPLE_ENTRIES = 1000, SAMPLE_BYTES = 2 << 20, LOOP_BYTES = 64 << 20 };
 
 struct range {
@@ -110,7 +111,8 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     probe->loss.messages += facts.messages;
 }
 
-// Without a lost message in the sample, nothing can be said about the rest.
+// Estimates the loss in the unread rest of the range. Without a lost message in the sample, it is
+// unknown.
 static void rest_estimate(struct probe *probe) {
     struct region_loss *loss = &probe->loss;
     uint64_t unread = probe->tiered;
@@ -209,7 +211,7 @@ static struct range left_out_of(const struct broker_subscription *cursor, uint64
     return range;
 }
 
-// `cursor` is that of the cluster that has the most.
+// Counts the backlog of `cursor`, which belongs to the cluster that has the most messages.
 static void backlog_count(struct region_visit *self, const struct broker_subscription *cursor) {
     struct broker_topic *topic = cursor->topic;
     const struct rt_bytes space = broker_name_namespace(&topic->name);
@@ -355,7 +357,7 @@ static void timeout_fire(struct rt_timer *timer) {
     walk_resume(self);
 }
 
-// The admin API closes before the topics do.
+// The topics are still open here, because the admin API closes before they do.
 static void on_arrived(struct rt_task *task) {
     struct region_visit *self = rt_container_of(task, struct region_visit, task);
     struct broker_topics *topics = self->topics = self->site->shards[self->shard].topics;

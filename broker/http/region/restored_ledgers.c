@@ -171,8 +171,8 @@ static void on_piece(struct object_get *get, rt_err err) {
     entries_append(self);
 }
 
-// A bookie that the restore has filled would refuse the messages of all topics. RT_EAGAIN: an
-// answer is awaited.
+// Checks the bookies' disk usage, because a bookie that the restore has filled would refuse the
+// messages of all topics. Returns RT_EAGAIN while a reply is pending.
 static rt_err space_check(struct copy_call *self) {
     const int64_t limit = self->call.site->config->backup.restore_disk_percent;
     struct ledger_disk disk;

@@ -101,7 +101,8 @@ static const char *property_read(struct admin_call *call, const char *key) {
     return backup_property(&record.info, key, call->arena);
 }
 
-// The claim of a deleted topic that returns is not taken over.
+// Returns whether the record just read is a claim that may be taken over. The claim of a deleted
+// topic that is being restored may not.
 static bool has_read_claim(struct admin_call *call) {
     struct broker_log_record record;
     return !broker_record_decode(call->steps.record.data, call->arena, &record) &&
@@ -122,7 +123,8 @@ static void answer(struct claim_call *self, const char *state, const char *mark)
                                "pageLedgers", (json_int_t)self->call.site->config->page_ledgers));
 }
 
-// The backup does not say whose dead letters a topic has. That is stored before it has entries.
+// Waits until the topic is stored as having unknown origins, before it gets entries: the backup
+// does not say whose dead letters it holds.
 static void origins_await(struct broker_origins_wait *wait) {
     struct claim_call *self = rt_container_of(wait, struct claim_call, origins_wait);
     struct admin_call *call = &self->call;
@@ -143,7 +145,7 @@ static void on_cleared(struct admin_call *call, rt_err err) {
     origins_await(&self->origins_wait);
 }
 
-// The cursors of an earlier attempt name its ledgers.
+// Deletes the cursors of an earlier attempt, which name that attempt's ledgers.
 static void on_cursors(struct admin_call *call, rt_err err) {
     const struct meta_record_op *list = &call->steps.record;
     if (err) return admin_refuse_err(call, err, NULL);
@@ -211,7 +213,7 @@ static void on_neighbours(struct admin_call *call, rt_err err) {
     if (admin_topics_fit(call, err, logs_wanted(self), self->topics_max)) tenant_room_claim(self);
 }
 
-// The first claim of a topic needs room for all its partitions.
+// The first claim of a topic needs quota for all its partitions.
 static void on_log(struct broker_steps *steps, rt_err err) {
     struct claim_call *self = rt_container_of(steps, struct claim_call, call.steps);
     struct admin_call *call = &self->call;
@@ -302,7 +304,8 @@ static void on_changed(struct meta_record_op *op, rt_err err) {
     record_end(&rt_container_of(op, struct claim_call, change)->call, err);
 }
 
-// Entries name their schema by its version.
+// Returns whether the stored schemas include all of the backup's under the same versions, by which
+// entries name their schema.
 static bool schema_covers(struct claim_call *self, struct rt_bytes stored) {
     struct proto_schema_locator has = {0}, wanted = {0};
     struct rt_arena *arena = self->call.arena;
@@ -423,7 +426,8 @@ static void offset_offer(struct rt_timer *timer) {
     if (self->tries++ == OFFERS_MAX)
         return admin_refuse(call, 503, "The coordinator of the group does not answer");
     self->remote = (struct broker_remote_call){.done = on_offered};
-    // If the name may be that of two groups, the mirror tells its offset to the one that asks.
+    // Offers no offset if the name may belong to two groups: the mirror then tells its offset to
+    // the group that asks.
     const char *mirror = rt_json_text_of(call->body, "mirror");
     if (broker_mirror_may_be_foreign(rt_bytes_of(mirror)) ||
         !broker_mirror_offer(call->steps.service, &self->remote, &self->name, mirror, false,

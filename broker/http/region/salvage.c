@@ -128,7 +128,7 @@ struct ledger_call {
     unsigned damaged_ends;
 };
 
-// Damage is an answer. A store that cannot be asked is none.
+// Reports damage as the result. Failing to reach the store is an error instead.
 static void ledger_end(struct ledger_call *self, rt_err err) {
     bool is_damage = err == RT_ENOTFOUND || err == RT_ECORRUPT || err == RT_EUNSUPPORTED;
     if (self->open.source) self->kind->release(self->open.source);
@@ -156,7 +156,7 @@ static void stamp_note(struct ledger_call *self, const struct ledger_entry *entr
                   (uint64_t)stamp.offset + (stamp.takes_none ? 0 : facts.messages));
 }
 
-// The finer index has the offsets, too. With it, a damaged entry does not cost its whole ledger.
+// Takes the offsets from the finer index, so that a damaged entry does not cost its whole ledger.
 static bool outline_note(struct ledger_call *self, int64_t entry, int64_t last) {
     struct managed_outline outline;
     if (!self->kind->outline || !self->kind->outline(self->open.source, entry, &outline) ||

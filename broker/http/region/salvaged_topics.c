@@ -83,7 +83,8 @@ static struct proto_ml_property property_of(const char *key, const char *value) 
     return (struct proto_ml_property){rt_bytes_of(key), rt_bytes_of(value)};
 }
 
-// Clients may know the offsets of the lost messages behind the last ledger, so new ones get others.
+// Returns the next offset, after a wide gap: clients may know the offsets of lost messages after
+// the last ledger, so new messages must get others.
 static const char *frontier_text(struct topic_call *self) {
     const struct proto_ml_ledger *last = &self->ledgers[self->count - 1];
     const struct broker_offset_frontier frontier = {.position = {last->ledger, last->entries - 1},
@@ -126,7 +127,8 @@ static void page_create(struct broker_steps *steps, rt_err err) {
     if (is_valid) broker_steps_create(steps, page->stored, page_create);
 }
 
-// The record keeps the version 0 until the last part, so the collector of orphans leaves the pages.
+// Creates the pages. The topic's record stays at version 0 until the last batch of ledgers, so the
+// collector of orphans leaves the pages alone.
 static void pages_create(struct topic_call *self) {
     const struct broker_admin_site *site = self->call.site;
     const struct proto_ml_info all = {.ledgers = self->ledgers, .ledger_count = self->count};
@@ -222,7 +224,8 @@ static void on_borrowed(struct admin_call *call, rt_err err) {
     ledger_number(topic_call_of(call));
 }
 
-// The objects do not say whose dead letters they hold. That is stored before the topic has entries.
+// Waits until the topic is stored as having unknown origins, before it gets entries: the objects do
+// not say whose dead letters they hold.
 static void origins_await(struct broker_origins_wait *wait) {
     struct topic_call *self = rt_container_of(wait, struct topic_call, origins_wait);
     struct admin_call *call = &self->call;
@@ -268,7 +271,8 @@ static void log_read(struct admin_call *call) {
     if (admin_path(call, "%s", topic_call_of(call)->log_path)) admin_read(call, on_log);
 }
 
-// THE PARTITIONED TOPIC. A name belongs either to one, or to a topic without partitions.
+// THE PARTITIONED TOPIC. A name belongs either to a partitioned topic, or to one without
+// partitions.
 
 static bool whole_path(struct admin_call *call) {
     struct rt_buf path = {0};
@@ -361,8 +365,8 @@ static int64_t number_or(const json_t *object, const char *key, int64_t fallback
     return json_is_integer(value) ? json_integer_value(value) : fallback;
 }
 
-// Makes room for `more` ledgers behind the earlier parts. Returns false if these are
-// invalid.
+// Decodes the ledgers of the earlier requests, and allocates space for `more`. Returns false if
+// they are invalid.
 static bool earlier_take(struct topic_call *self, const char *text, size_t more) {
     struct rt_arena *arena = self->call.arena;
     struct rt_buf stored = {0};
@@ -380,7 +384,7 @@ static bool earlier_take(struct topic_call *self, const char *text, size_t more)
     return true;
 }
 
-// Returns false if one of them is invalid.
+// Reads the ledgers in `list`. Returns false if one is invalid.
 static bool ledgers_take(struct topic_call *self, const struct offload_settings *settings,
                          const json_t *list) {
     self->end_offset = number_or(self->call.body, "endOffset", -1);

@@ -11,7 +11,8 @@
 #include "broker/http/region/topics.h"
 #include "runtime/metrics/metrics.h"
 
-// Between the starts of two surveys for metrics lie 15 s, and ten times what the first has taken.
+// Fan-out queries for metrics start at least PERIOD_MIN_S apart, and at least PERIOD_FACTOR times
+// as long as the last one took.
 enum { PERIOD_MIN_S = 15, PERIOD_FACTOR = 10 };
 
 struct admin_region {
@@ -48,7 +49,8 @@ static void on_surveyed(struct region_survey_request *request, json_t *status, r
     struct admin_region *self = admin->region;
     uint64_t period_ns = (rt_loop_now(admin->loop) - self->begun_ns) * PERIOD_FACTOR;
     if (period_ns < PERIOD_MIN_S * RT_NS_PER_S) period_ns = PERIOD_MIN_S * RT_NS_PER_S;
-    // Without a result the metrics would keep their old values for that long.
+    // Retries a failure after the minimum period, or the metrics would keep their old values for
+    // the whole period.
     self->due_ns = self->begun_ns + (err ? PERIOD_MIN_S * RT_NS_PER_S : period_ns);
     if (!err && !admin->is_closing) status_keep(admin, status);
     json_decref(status);

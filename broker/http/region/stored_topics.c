@@ -1,5 +1,5 @@
-// A topic that no broker has loaded, in a tally. Its records tell only entries and ledgers, so an
-// entry counts as one message, and as old as its ledger.
+// Adds a topic that no broker has loaded to a tally. Its records show only entries and ledgers, so
+// an entry counts as one message, and as old as its ledger.
 #include "broker/auth/grants.h"
 #include "broker/http/region/topics.h"
 #include "broker/parts/replication/positions/group_state.h"
@@ -46,7 +46,8 @@ static int64_t number_of(const struct proto_ml_cursor *cursor, const char *name,
     return absent;
 }
 
-// With a ledger of its own, the cursor may be further than its record says.
+// Estimates the loss from the cursor's record. A cursor with a ledger of its own may be further
+// than its record says.
 static struct region_loss loss_of(const struct region_stored *self,
                                   const struct proto_ml_cursor *cursor) {
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(self->context->loop)) / RT_NS_PER_MS;
@@ -116,7 +117,8 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
     cursor_next(self);
 }
 
-// A topic without ledgers gets its replicators before its first message.
+// Adds the topic's result to the tally. A missing replicator is a gap only if the topic has
+// ledgers: otherwise it gets its replicators before its first message.
 static void cursors_end(struct region_stored *self) {
     const struct rt_bytes space = broker_name_namespace(&self->name);
     self->loss.is_unknown |=

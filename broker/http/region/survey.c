@@ -10,7 +10,7 @@
 
 #define POLICIES "/admin/policies/"
 
-// Brokers have BROKERS_MS for their answers. After TOPICS_MS more, further topics that are not
+// Brokers have BROKERS_MS to respond. After TOPICS_MS more, the remaining topics that are not
 // loaded count as unknown. Any other step on the metadata fails after STEP_MS.
 enum { BROKERS_MS = 15000, TOPICS_MS = 15000, STEP_MS = 10000, WORKERS = 16 };
 
@@ -96,7 +96,7 @@ static void step(struct region_survey *self, bool lists, const char *path,
                                                   rt_bytes_of(path), &self->scratch, NULL, done);
 }
 
-// Returns true after ending the survey.
+// Ends the query and returns true if the step has failed.
 static bool step_has_failed(struct region_survey *self, rt_err err) {
     if (self->is_canceled) err = RT_ECANCELED;
     if (err == RT_ENOTFOUND) self->op.name_count = self->op.data.size = 0;
@@ -191,7 +191,7 @@ static void children_list(struct region_survey *self) {
     step(self, true, rt_arena_print(&self->scratch, POLICIES "%s", self->space), on_children);
 }
 
-// The cluster in the name of an old namespace is an empty record.
+// An empty record is the cluster level in the name of a v1 namespace, so its children are listed.
 static void on_policies(struct meta_record_op *op, rt_err err) {
     struct region_survey *self = survey_of(op);
     if (step_has_failed(self, err)) return;

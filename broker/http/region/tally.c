@@ -145,7 +145,8 @@ static json_t *examples_of(const json_t *object, const char *key) {
     return list ? json_incref(list) : json_array();
 }
 
-// Many topics report the same cluster, some with a colon and a reason behind its name.
+// Counts the distinct clusters in `examples`. Many topics report the same cluster, some with a
+// colon and a reason after its name.
 static uint64_t clusters_count(const json_t *examples) {
     json_t *names = json_object();
     for (size_t i = 0; i < json_array_size(examples); i++) {

@@ -1,13 +1,13 @@
-// A tally: what the loss of this region would cost, as far as some topics, loops or brokers tell.
-// It is a JSON object with a member for each "tenant/namespace", and "" for the whole cluster.
-// Brokers send each other theirs, so a tally that is read may lack anything. Pure.
+// A tally: what the loss of this region would cost, according to some topics, loops or brokers. It
+// is a JSON object with a member for each "tenant/namespace", and "" for the whole cluster. Brokers
+// send each other their tallies, so a reader must expect any member to be missing. Pure.
 #ifndef GEMINGA_BROKER_HTTP_REGION_TALLY_H
 #define GEMINGA_BROKER_HTTP_REGION_TALLY_H
 
 #include "broker/types/unreplicated_state.h"
 #include "runtime/json/json.h"
 
-// Of one topic that is replicated: the messages that were published here and no other cluster has.
+// The messages of one replicated topic that were published here and that no other cluster has.
 struct region_loss {
     uint64_t messages;
     uint64_t age_ms;   // of the oldest

@@ -11,7 +11,8 @@
 #include "broker/names/staging_topics.h"
 #include "broker/storage/log/pages/pages.h"
 
-// The broker's own topics are none of the operator's concern; half messages are a gap of their own.
+// Returns whether the topic counts in a tally. The broker's own topics do not concern the operator,
+// and half messages are reported as a separate gap.
 static inline bool region_counts_topic(const struct broker_name *name) {
     return name->is_persistent && !broker_topic_is_internal(name) &&
            !rt_bytes_equal(name->tenant, RT_BYTES_LITERAL("pulsar")) &&
@@ -65,7 +66,8 @@ struct region_stored {
     struct proto_ml_info info;
     int64_t last_entries;  // of the last ledger; -1: not known
     struct region_loss loss;
-    // Of all replicators: the lowest position, and the last message that one has left to others.
+    // Over all replicators: the lowest position, and the last message that one of them has left to
+    // the others.
     struct proto_ml_position slowest, left_out;
     bool has_replicator, is_canceled;
 };

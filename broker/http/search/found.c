@@ -9,7 +9,7 @@
 #include "runtime/text/base64.h"
 
 enum { NAME_BYTES_MAX = 4 << 10, PROPERTIES_BYTES_MAX = 32 << 10 };
-// What JSON adds to a message and to a property.
+// The bytes that JSON adds to a message and to a property.
 enum { MESSAGE_BYTES = 256, PROPERTY_BYTES = 32 };
 
 struct proto_pb_item search_field_find(struct rt_bytes metadata, uint32_t number) {

@@ -16,8 +16,8 @@ struct search_found {
     const char *transaction;  // its outcome; NULL: the message belongs to none
 };
 
-// Adds about the size of the result to `bytes`. Key, properties and payload are cut if they are
-// long, and the result says so.
+// Returns the message as JSON, and adds its approximate size to `bytes`. Key, properties and
+// payload are truncated if they are long, and the result says so.
 json_t *search_found_json(const struct search_found *found, size_t payload_max, size_t *bytes);
 json_t *search_bound_json(struct search_bound bound, bool has_index);
 

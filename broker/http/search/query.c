@@ -43,7 +43,8 @@ struct rt_bytes search_message_key(const struct broker_entry_message *message,
     return rt_buf_bytes(scratch);
 }
 
-// A binary key cannot be typed, so its Base64 matches, too.
+// Returns whether the message has this key. A binary key also matches its Base64, because users
+// cannot type it.
 static bool key_matches(struct rt_bytes key, const struct broker_entry_message *message) {
     if (rt_bytes_equal(key, message->key)) return true;
     if (!message->is_base64) return false;

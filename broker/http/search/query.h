@@ -5,7 +5,7 @@
 #include "broker/parts/queues/filters/expression.h"
 #include "proto/pulsar/managed_ledger.h"
 
-// The place in front of a message, which need not exist. It stays valid when the topic moves.
+// The position just before a message, which need not exist. It stays valid when the topic moves.
 struct search_bound {
     struct proto_ml_position position;
     uint32_t index;  // in a batch

@@ -82,7 +82,7 @@ static void on_step(struct search_step *step, const char *failure) {
     topic_next(&self->topic);
 }
 
-// The messages are still of use if the schema registry cannot decode them.
+// Replies with the messages even if the schema registry could not decode them.
 static void on_decoded(struct broker_operator_call *decoding, enum broker_manage_error error,
                        const char *why, json_t *messages) {
     struct search_call *self = rt_container_of(decoding, struct search_call, decoding);
@@ -133,7 +133,8 @@ static struct search_bound bound_behind(const struct search_call *self, uint64_t
     return search_bound_behind(broker_position_of(spans_of(self), ordinal));
 }
 
-// It lies in the newest ledger even if that is empty, so that trimming does not overtake a tail.
+// Returns the end of the log. It lies in the newest ledger even if that is empty, so that trimming
+// does not overtake a client that tails the topic.
 static struct search_bound log_end(const struct broker_ledger_list *spans) {
     if (!spans->count) return (struct search_bound){0};
     const struct broker_ledger_span *last = broker_ledger_list_at(spans, spans->count - 1);
@@ -148,7 +149,8 @@ static void range_end_by(struct search_call *self, struct search_bound end) {
 
 static void log_range_find(struct search_call *self);
 
-// A search that has passed by unreadable entries may end too early, which only a start permits.
+// Takes the result of a search by time. One that has skipped unreadable entries may stop too early,
+// which is acceptable for the start of the range, but not for its end.
 static void on_time(struct broker_search *search) {
     struct search_call *self = rt_container_of(search, struct search_call, by_time);
     if (self->topic.topic->state != BROKER_TOPIC_READY)

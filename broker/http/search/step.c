@@ -39,7 +39,7 @@ static void entry_pass(struct search_step *self, const struct managed_entry *ent
     search_walk_pop(&self->walk);
 }
 
-// Returns how many offsets the entry begins in front of the query's first.
+// Returns by how many offsets the entry begins before the query's first offset.
 static uint64_t offsets_below(const struct search_step *self) {
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(&self->facts.parts, &stamp)) return 0;
@@ -63,7 +63,8 @@ static void entry_open(struct search_step *self, const struct managed_entry *ent
         return unjudged_note(self, entry->position, 1, "it is damaged");
     if (messages->is_chunk && !messages->is_last_chunk) return;
     self->work += messages->compression ? messages->plain_size : messages->parts.payload.size;
-    // The attempt to read such a batch may have expanded much more than its metadata say.
+    // Charges a whole turn for an unreadable batch, because the attempt may have decompressed much
+    // more than its metadata say.
     if (messages->form == BROKER_ENTRY_OPAQUE && !messages->is_encrypted) self->work += TURN_WORK;
     self->low = 0;
     self->high = messages->count;
@@ -95,7 +96,7 @@ static void join_begin(struct search_step *self) {
     self->is_joining = !self->chunks.is_done;
 }
 
-// `entry` NULL: there is no older one.
+// Continues joining the chunks with the next older entry. `entry` is NULL if there is none.
 static void join_continue(struct search_step *self, const struct managed_entry *entry) {
     if (entry) {
         search_chunks_offer(&self->chunks, rt_slice_bytes(entry->payload));
@@ -180,7 +181,8 @@ static void step_end(struct search_step *self, const char *failure) {
     self->done(self, self->has_advanced ? NULL : failure);
 }
 
-// An open entry is finished unless the filter is costly, or the next step would expand it again.
+// Returns whether the step ends. STEP_WORK does not end it inside an entry, which the next step
+// would have to decompress again; the deadline does, as with a costly filter.
 static bool is_over(const struct search_step *self) {
     if (!search_walk_left(&self->walk)) return true;
     if (json_array_size(self->found) >= self->query.limit || self->found_bytes >= FOUND_BYTES_MAX)
@@ -194,15 +196,16 @@ static struct rt_budget *budget_of(const struct search_step *self) {
     return rt_flight_budget(self->walk.topic->loop, self->walk.topic->account);
 }
 
-// Producers and consumers get the last quarter of the memory. A step's own buffers do not count
-// against it, or no step could pass a large batch.
+// Returns whether too little memory is free: the last quarter is kept for producers and consumers.
+// The step's own buffers are not counted, or no step could get past a large batch.
 static bool lacks_memory(const struct search_step *self) {
     const struct rt_budget *budget = budget_of(self);
     size_t room = rt_budget_room(budget);
     return rt_budget_used(budget) - self->charged_bytes > room - room / 4;
 }
 
-// A small entry may expand to many megabytes, which each waiting step keeps.
+// Charges the step's buffers to the budget, because a small entry may expand to many megabytes,
+// which each waiting step keeps.
 static void buffers_charge(struct search_step *self) {
     const struct broker_entry_messages *messages = &self->messages;
     size_t bytes = messages->plain.capacity + messages->converted.capacity +

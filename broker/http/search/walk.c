@@ -31,8 +31,8 @@ void search_walk_pop(struct search_walk *walk) {
     entries_pass(walk, 1);
 }
 
-// Storage reads only forwards and may stop early. Such a read lacks the entry that a backward walk
-// needs next, so it is repeated with a smaller window.
+// Takes the entries that were read. Storage reads only forwards and may stop early. Such a read
+// lacks the entry that a backward walk needs next, so it is repeated with a smaller window.
 static void entries_accept(struct search_walk *walk) {
     const struct managed_read *read = &walk->read;
     for (unsigned i = 0; i < read->count; i++) walk->read_bytes += read->entries[i].payload.size;
@@ -44,7 +44,7 @@ static void entries_accept(struct search_walk *walk) {
     if (walk->read_bytes < READ_BYTES_MAX / 2 && walk->window <= WINDOW_MAX / 2) walk->window *= 2;
 }
 
-// The entries from the first one of the read up to `last` are trimmed, lost or damaged.
+// Skips the entries from the start of the read up to `last`, which are trimmed, lost or damaged.
 static void absent_pass(struct search_walk *walk, uint64_t last) {
     uint64_t first = walk->read.first, end = last < walk->high ? last + 1 : walk->high;
     uint64_t trimmed = broker_ledger_list_first(managed_ledger_spans(walk->topic->log));
@@ -79,7 +79,8 @@ static void on_read(struct managed_read *read, rt_err err) {
     walk->done(walk, failure);
 }
 
-// A backward read stays in one ledger, so that it does not fail for an older one that is away.
+// Returns how many entries to read. A backward read stays in one ledger, so that it does not fail
+// because an older one is unavailable.
 static uint64_t read_count(const struct search_walk *walk) {
     uint64_t left = search_walk_left(walk), count = left < walk->window ? left : walk->window;
     if (!walk->is_backward || walk->compacted) return count;

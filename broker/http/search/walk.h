@@ -15,12 +15,13 @@ typedef void search_walk_done_fn(struct search_walk *walk, const char *failure);
 struct search_walk {
     struct broker_topic *topic;          // held by the caller
     struct broker_compacted *compacted;  // held by the caller; NULL: the topic's log is read
-    // The entries that are left, without `high`: ordinals, or indexes in the compacted ledger.
+    // The entries that are left, from `low` up to but excluding `high`: ordinals, or indexes in the
+    // compacted ledger.
     uint64_t low, high;
     bool is_backward;
     search_walk_done_fn *done;
 
-    // Of the latest read: its size, and the lost or damaged entries that it has passed by.
+    // The size of the latest read, and the lost or damaged entries that it has skipped.
     size_t read_bytes;
     uint64_t lost_first, lost_count;
 

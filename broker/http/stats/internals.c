@@ -23,7 +23,7 @@ static json_t *ledger_json(const struct proto_ml_ledger *ledger, uint64_t entrie
     return out;
 }
 
-// The ledgers in pages may be a million, so only their summaries are shown.
+// Adds only the summaries of the pages, because they may hold a million ledgers.
 static void pages_add(json_t *out, const struct managed_ledger *log) {
     const struct broker_directory *directory = managed_ledger_directory(log);
     if (!directory->count) return;

@@ -12,7 +12,8 @@
 
 struct admin_lag {
     enum broker_audience audience;
-    // Kafka and RocketMQ: offsets, without jumps. Otherwise as parts/trends/waiting.h.
+    // The lag: for Kafka and RocketMQ in offsets, not counting jumps; otherwise as in
+    // parts/trends/waiting.h.
     uint64_t messages;
     int64_t offset;      // of the next record of the group
     uint64_t age_s;      // of the oldest record that waits
@@ -29,7 +30,8 @@ json_t *admin_offset_jumps_json(const struct broker_topic *topic);
 
 const char *admin_audience_title(enum broker_audience audience);  // such as "Kafka group"
 const char *admin_audience_kind(enum broker_audience audience);   // "kafkaGroup"; NULL: no group
-// Returns a row of `groups` in topic-summaries; NULL for one that is no group or lacks nothing.
+// Returns a row of `groups` in topic-summaries, or NULL if the subscription is not a group or has
+// no lag.
 json_t *admin_lag_json(const struct broker_subscription *subscription);
 json_t *admin_uncommitted_json(const struct broker_topic *topic,
                                const struct broker_uncommitted *group);

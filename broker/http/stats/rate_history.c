@@ -1,5 +1,5 @@
-// A broker answers with its own share, even if the topic has moved. The client asks each of
-// `brokers` with ?broker=, and adds the arrays from their ends.
+// A broker returns only its own part of the history, even if the topic has moved. The client asks
+// each of `brokers` with ?broker=, and sums the arrays, aligned at their ends.
 #include "broker/http/stats/rate_history.h"
 
 #include "broker/http/call/fields.h"
@@ -18,7 +18,8 @@ static struct history_call *history_of(struct admin_call *call) {
     return rt_container_of(call, struct history_call, call);
 }
 
-// Binary fractions are printed with few digits.
+// Rounds to multiples of 1/256, or to whole numbers from 100 on, because binary fractions print
+// with few digits.
 json_t *rate_history_json(const struct trend_sample *samples, size_t count,
                           enum trend_stat statistic) {
     enum { FRACTIONS = 256, WHOLE_FROM = 100 };
@@ -37,7 +38,8 @@ static void lack_note(struct broker_topic *topic, void *context) {
     history_of(context)->lacks_samples = true;
 }
 
-// A full table matters for a topic only on the loops that have it.
+// Adds this loop's samples. If its table is full, a topic lacks samples only if the loop has that
+// topic.
 static void loop_add(struct admin_call *call) {
     struct history_call *self = history_of(call);
     struct broker_topics *topics = call->site->topics;

@@ -5,7 +5,7 @@
 #include "broker/http/call/call.h"
 #include "broker/parts/trends/trends.h"
 
-// Returns an array with one value of the samples.
+// Returns an array with the value of `statistic` in each sample.
 json_t *rate_history_json(const struct trend_sample *samples, size_t count,
                           enum trend_stat statistic);
 

@@ -6,7 +6,8 @@
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/blocked_reason.h"
 
-// Replicators have the name pulsar.repl.<source>--><this cluster>, old ones pulsar.repl.<source>.
+// Returns the source cluster of a replicator, whose name is pulsar.repl.<source>--><this cluster>
+// or, for old ones, pulsar.repl.<source>.
 static struct rt_bytes source_of(const struct broker_producer *producer) {
     static const char prefix[] = REPLICATION_CURSOR_PREFIX, arrow[] = "-->";
     struct rt_bytes name = producer->name;

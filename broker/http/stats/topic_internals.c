@@ -18,7 +18,7 @@ static struct topic_stats_options options_of(struct admin_call *call) {
         .without_sizes = !admin_query_is_true(call, "subscriptionBacklogSize", true)};
 }
 
-// Returns `answer`, whose `member` has lost the subscriptions that the client may not see.
+// Returns `answer`, after removing from its `member` the subscriptions that the client may not see.
 static json_t *visible_part(const struct topic_call *self, json_t *answer, const char *member) {
     admin_subscriptions_filter(&self->call, &self->topic->name, json_object_get(answer, member));
     return answer;
@@ -28,7 +28,8 @@ static json_t *internals_of(const struct topic_call *self) {
     return visible_part(self, topic_internals_json(self->topic, self->call.arena), "cursors");
 }
 
-// SIZE. Statistics are made in one turn, and clients decide how many consumers a topic has.
+// SIZE. It is estimated first, because statistics are built in one turn, and clients decide how
+// many consumers a topic has.
 
 enum { PARTY_VALUES = 20, SUBSCRIPTION_VALUES = 40, BYTES_PER_VALUE = 32 };
 

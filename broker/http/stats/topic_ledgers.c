@@ -47,7 +47,8 @@ static void ensembles_print(const struct proto_ledger_metadata *data, struct rt_
     rt_buf_print(out, "}");
 }
 
-// The note of a restored ledger has the key of its entries in the backup.
+// Prints the custom metadata. A restored ledger's LEDGER_ARCHIVE_KEY is secret, because it has the
+// key of its entries in the backup.
 static void custom_print(const struct proto_ledger_metadata *data, struct rt_buf *out) {
     rt_buf_print(out, ", customMetadata={");
     for (size_t i = 0; i < data->custom_count; i++) {
@@ -76,7 +77,8 @@ static void metadata_print(const struct proto_ledger_metadata *data, struct rt_b
     custom_print(data, out);
 }
 
-// [{"firstEntry":0,"bookies":["a:3181","b:3181"]}]: not in Pulsar, for programs.
+// Returns the ensembles for programs to read, which Pulsar does not:
+// [{"firstEntry":0,"bookies":["a:3181","b:3181"]}]
 static json_t *ensembles_json(const struct proto_ledger_metadata *data) {
     json_t *out = json_array();
     for (size_t i = 0; i < data->segment_count; i++) {
@@ -135,7 +137,7 @@ static void ledger_next(struct reading *self) {
 static void on_timeout(struct rt_timer *timer) {
     struct reading *self = rt_container_of(timer, struct reading, timeout);
     self->is_late = true;
-    // Only one of them is under way; the other call does nothing.
+    // Only one of the two operations is in progress; cancelling the other does nothing.
     ledger_store_cancel(&self->op);
     meta_record_cancel(&self->mark);
 }

@@ -180,7 +180,8 @@ static bool counts_for_row(const struct summaries *self, const struct broker_sub
            (self->groups ? audience == BROKER_AUDIENCE_PULSAR : audience != BROKER_AUDIENCE_BROKER);
 }
 
-// A client's own policy marks no subscription, so its topic is known by the usual name alone.
+// Returns whether the topic holds dead letters. A client's own dead-letter policy marks no
+// subscription, so its topic is recognised only by "-DLQ" in the name.
 static bool letters_find(struct summaries *self, const struct broker_topic *topic) {
     const bool is_named =
         strstr(topic->full + topic->name.full.size - topic->name.local.size, "-DLQ") != NULL;
@@ -198,7 +199,8 @@ static bool letters_find(struct summaries *self, const struct broker_topic *topi
     return is_named;
 }
 
-// Many groups that merely lag do not hide the blocked groups.
+// Adds a group's row. Blocked groups and those that merely lag have separate limits, so that the
+// latter do not hide the former.
 static void group_offer(struct summaries *self, json_t *row) {
     if (row && self->group_counts[json_object_get(row, "reason") != NULL]++ < self->limit)
         json_array_append(self->groups, row);
@@ -402,7 +404,8 @@ static void merged_slice_run(struct rt_task *task) {
     admin_visit_all(&self->call, histories_add, summaries_reply);
 }
 
-// The namespace is looked for only if its list has no topic here. Other errors leave it empty.
+// Refuses with 404 if the namespace does not exist, which is checked only if the list has no topic
+// here. After other errors the list stays empty.
 static void on_space_read(struct admin_call *call, rt_err err) {
     struct summaries *self = summaries_of(call);
     if (err == RT_ENOTFOUND) {

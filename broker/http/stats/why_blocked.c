@@ -22,7 +22,7 @@ static struct why_blocked_call *self_of(struct topic_call *topic) {
     return rt_container_of(topic, struct why_blocked_call, topic);
 }
 
-// Takes the text, and leaves it empty.
+// Appends a reason with `text`, and empties that buffer.
 static json_t *reason_add(json_t *reasons, enum broker_block block, struct rt_buf *text,
                           uint64_t count) {
     json_t *reason = json_object();
@@ -54,7 +54,8 @@ static void plain_reason_add(json_t *reasons, const struct broker_blocked_reason
     if (why->until_ms) field_int(reason, "until", why->until_ms);
 }
 
-// Behind a group or queue, these reasons would describe the broker's own consumer.
+// Returns whether the reason is about consumers. For a group or queue it would describe the
+// broker's own consumer.
 static bool is_about_consumers(const struct broker_blocked_reason *why) {
     return why->consumer || why->block == BROKER_BLOCK_NO_CONSUMERS ||
            why->block == BROKER_BLOCK_NOT_ACKED || why->block == BROKER_BLOCK_MIRROR ||
@@ -215,7 +216,8 @@ static void queue_explain(struct why_blocked_call *self, const json_t *queue) {
     }
     size_t before = json_array_size(reasons);
     workers_add(reasons, json_object_get(queue, "consumer_details"));
-    // They were fetched by basic.get, or the caller may not see their consumers.
+    // Unacknowledged messages without a listed consumer were fetched by basic.get, or the caller
+    // may not see their consumers.
     if (unacked && json_array_size(reasons) == before) {
         rt_buf_print(&text,
                      "Clients of AMQP queue '%s' have not acknowledged %" PRIu64 " message%s",
@@ -259,7 +261,8 @@ static void group_explain(struct why_blocked_call *self, const json_t *group) {
             uint64_t partition = self->topic.partitions ? count_of(reason, "partition") : named;
             if (partition != count_of(row, "partition") || !reason_is(reason, BROKER_BLOCK_MIRROR))
                 continue;
-            // The mirror may not show the last commit yet.
+            // Drops the reason if the group has no lag: its mirror may not show the last commit
+            // yet.
             if (json_is_integer(json_object_get(row, "lag")) && !count_of(row, "lag"))
                 json_array_remove(self->topic.call.result, j--);
             else
@@ -322,7 +325,8 @@ static void listener_ask(struct why_blocked_call *self) {
 
 // ALL PARTITIONS
 
-// A partition that has everything is named only if no other one has a reason.
+// Merges a partition's reasons into the result. A partition that is caught up is named only if no
+// other one has a reason.
 static void reasons_merge(struct topic_call *topic, json_t *reasons) {
     struct why_blocked_call *self = self_of(topic);
     json_t *reason;
@@ -343,7 +347,7 @@ static void reasons_merge(struct topic_call *topic, json_t *reasons) {
     }
 }
 
-// A group or queue may also be called by its own name.
+// Finds the subscription in the path, which may also be given by the name of its group or queue.
 static const struct broker_subscription *subscription_find(struct topic_call *topic) {
     const struct rt_bytes wanted = admin_subscription(&topic->call);
     const struct broker_subscription *found = NULL;

@@ -6,10 +6,10 @@
 #include "broker/http/topics/topic_call.h"
 #include "broker/service/operator_call.h"
 
-// The `call_size` of the route.
+// The state of the call. Its size is the route's `call_size`.
 struct why_blocked_call {
     struct topic_call topic;
-    // The listener that knows the real consumers is asked last. NULL: none is.
+    // The listener that knows the real consumers, and is asked last; NULL if there is none.
     const struct why_listener *listener;
     const char *name;  // of the group or queue
     struct broker_operator_call question;

@@ -14,7 +14,7 @@
 #include "broker/topic/chunks.h"
 #include "broker/topic/place.h"
 
-// The entries of a read are judged in one turn, which takes longer with filters.
+// Reads are smaller with filters, because the entries of a read are evaluated in one turn.
 enum { READ_COUNT = 100, FILTERED_READ_COUNT = 10, READ_SIZE = 4 << 20 };
 enum { DIVIDED_MAX = 1 << 16 };  // messages of a batch that can be skipped in part
 
@@ -27,7 +27,7 @@ struct backlog_call {
     // Gets each unacknowledged entry. Returns false if the call needs no more.
     bool (*visit)(struct backlog_call *own, struct broker_subscription *subscription,
                   const struct managed_entry *entry);
-    // Goes on with the call. `is_aborted`: a limit has ended the reading.
+    // Continues the call. `is_aborted` is set if a limit has ended the reading.
     void (*finish)(struct backlog_call *own, struct broker_subscription *subscription,
                    bool is_aborted);
     struct managed_scan scan;
@@ -197,8 +197,8 @@ static void analyze(struct admin_call *call) {
 
 // COUNTING MESSAGES, on all partitions within one limit
 
-// Returns the unacknowledged messages of an entry. Markers and aborted messages are none, and a
-// chunked message counts at its first chunk.
+// Returns the number of unacknowledged messages in an entry. Markers and aborted messages do not
+// count, and a chunked message counts at its first chunk.
 static uint32_t waiting_in(struct broker_subscription *subscription,
                            const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -239,7 +239,8 @@ static void count_reply(struct topic_call *self) {
     admin_reply_json(&self->call, out);
 }
 
-// Whether compacted messages that the log has lost may still wait. Any skip discards all of them.
+// Returns whether the subscription may still have compacted messages to read that the log no longer
+// has. Any skip discards all of them.
 static bool reads_compacted_first(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     return subscription->place &&
@@ -295,7 +296,7 @@ static bool batch_skip(struct broker_subscription *subscription, const struct ma
     return true;
 }
 
-// Goes on behind the last message, to take its later chunks.
+// Skips an entry's messages. Goes on past the last wanted message, to skip its later chunks too.
 static bool skip_visit(struct backlog_call *own, struct broker_subscription *subscription,
                        const struct managed_entry *entry) {
     const uint64_t left = own->wanted - own->messages;

@@ -1,4 +1,4 @@
-// The partitions that assign coordinators to brokers are no topics with messages: unloading one
+// The partitions that assign coordinators to brokers are not topics with messages: unloading one
 // closes its coordinator. The next client loads it again.
 #include "broker/http/topics/coordinator_unload.h"
 

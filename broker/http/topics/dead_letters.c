@@ -33,7 +33,8 @@ static struct letters_call *own_of(struct topic_call *self) {
 
 // WHERE THE LETTERS ARE
 
-// The answer of a partition that has the subscription counts first, since it has its settings.
+// Merges the partitions' responses. Prefers one from a partition that has the subscription, since
+// it has its settings.
 static void location_merge(struct topic_call *self, json_t *answer) {
     if (!json_is_object(answer)) return;
     if (self->call.result && !json_object_get(self->call.result, "subscriptionMissing")) return;
@@ -41,7 +42,7 @@ static void location_merge(struct topic_call *self, json_t *answer) {
     self->call.result = json_incref(answer);
 }
 
-// Letters outlive their subscription.
+// Works without the subscription too, because dead letters outlive it.
 static void each_locate(struct topic_call *self) {
     struct rt_bytes given = admin_subscription(&self->call);
     const struct broker_subscription *subscription = broker_topic_subscription(self->topic, given);
@@ -249,8 +250,8 @@ static void get_letters(struct admin_call *call) {
     topic_run(call, TOPIC_EVERY | TOPIC_IN_TURN, each_walk, list_reply);
 }
 
-// SENDING BACK. The mover writes with the broker's rights, so the client needs its own for the
-// origin.
+// SENDING BACK. The mover writes with the broker's rights, so the client's right to write to the
+// original topic is checked.
 
 static void sent_merge(struct topic_call *self, json_t *answer) {
     result_begin(self);
@@ -258,7 +259,8 @@ static void sent_merge(struct topic_call *self, json_t *answer) {
                json_is_true(json_object_get(answer, "complete")));
 }
 
-// A client that repeats the call passes `before`, or it would meet letters that have failed again.
+// Replies with `before`, which a client passes when it repeats the call, so that it does not get
+// dead letters that have failed again.
 static void sent_reply(struct topic_call *self) {
     result_begin(self);
     field_int(self->call.result, "before", own_of(self)->began_ms);

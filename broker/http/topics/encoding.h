@@ -6,8 +6,8 @@
 #include "runtime/json/json.h"
 
 // Appends `text` to `out`, encoded with a schema of this type. Texts for AVRO and JSON are JSON; in
-// AVRO a union is null or {"type": value}. RT_EINVAL: the text does not match the schema.
-// RT_EUNSUPPORTED: messages of this type cannot be given as text.
+// AVRO a union is null or {"type": value}. Fails with RT_EINVAL if the text does not match the
+// schema, and with RT_EUNSUPPORTED if messages of this type cannot be given as text.
 rt_err admin_encode(enum proto_pulsar_schema_type type, struct rt_bytes definition,
                     struct rt_bytes text, struct rt_buf *out, struct rt_why *why);
 

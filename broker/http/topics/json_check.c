@@ -59,14 +59,15 @@ static bool is_symbol(struct check *self, const struct broker_avro_type *type,
     return false;
 }
 
-// JSON has no number for these values.
+// Returns whether the value is NaN or an infinity as a string, since JSON has no number for these.
 static bool is_real_word(const json_t *value) {
     const char *text = json_string_value(value);
     return text && (strcmp(text, "NaN") == 0 || strcmp(text + (*text == '-'), "Infinity") == 0);
 }
 
-// Each client has its own JSON for dates, decimals and the like. Java describes Object, Date and
-// JsonNode as records, and char[] and some maps as arrays, but writes other values for them.
+// Returns whether any JSON is accepted for this type. Each client has its own JSON for dates,
+// decimals and the like. Java describes Object, Date and JsonNode as records, and char[] and some
+// maps as arrays, but writes other values for them.
 static bool is_free_form(const struct broker_avro_type *type) {
     const char *java = json_string_value(json_object_get(type->json, "java-class"));
     if (type->kind == BROKER_AVRO_RECORD)

@@ -16,7 +16,8 @@ static struct manage_call *own_of(struct broker_manage_request *request) {
     return rt_container_of(request, struct manage_call, request);
 }
 
-// The answer releases the call's arena, and the request with it, so a copy is released instead.
+// Works on a copy of the request, because answering the call frees its arena, and the original with
+// it.
 static void on_done(struct broker_manage_request *request) {
     struct manage_call copy = *own_of(request);
     copy.next(copy.call, &copy.request.result);
@@ -41,7 +42,8 @@ struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
         .space = has_space ? admin_param(call, "namespace") : "",
         .done = on_done,
         .is_permitted = true,
-        // The requests to the owners of partitions may need more than the rule allows.
+        // Vouches for a call that a rule has allowed, because the requests to the owners of
+        // partitions may need more rights than that rule gives.
         .is_vouched = call->steps.decision.ground == BROKER_BY_RULE,
         .redirects = true,
         .is_authoritative = admin_query_is_true(call, "authoritative", false),

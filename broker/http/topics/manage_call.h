@@ -17,8 +17,8 @@
 // `result` is borrowed until the function returns.
 typedef void admin_managed(struct admin_call *call, const struct broker_manage_result *result);
 
-// Return a request about the namespace or the topic in the path. It lives in the call's arena and
-// needs no release unless it was given a value. NULL: the call was refused.
+// These return a request about the namespace or the topic in the path, or NULL after refusing the
+// call. It lives in the call's arena and needs no release unless it was given a value.
 struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
                                                      enum broker_manage_action action);
 struct broker_manage_request *admin_manage_topic(struct admin_call *call,
@@ -33,7 +33,7 @@ bool admin_manage_has_failed(struct admin_call *call, const struct broker_manage
 // A last step: answers with the error, with the value, or with 204.
 void admin_manage_reply(struct admin_call *call, const struct broker_manage_result *result);
 
-// Returns false after refusing the call, if :domain is neither of the two.
+// Returns false after refusing the call, if :domain is neither persistent nor non-persistent.
 bool admin_domain_is_known(struct admin_call *call);
 // Turns the numbers and booleans among the properties of a topic or subscription into texts, as
 // Pulsar does. Returns false after refusing the call.

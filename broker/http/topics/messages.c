@@ -76,7 +76,8 @@ static void header_base64(struct headers *to, const char *name, struct rt_bytes 
     rt_buf_fini(&text);
 }
 
-// A header has only printable ASCII, and loses spaces at its ends. Other keys are sent as bytes.
+// Sets the key's header. A header holds only printable ASCII and loses spaces at its ends, so other
+// keys are sent in Base64.
 static void header_key(struct headers *to, const struct proto_pulsar_metadata *metadata) {
     const struct rt_bytes key = metadata->partition_key;
     bool is_padded = key.size && (key.data[0] == ' ' || key.data[key.size - 1] == ' ');
@@ -92,7 +93,7 @@ static void header_key(struct headers *to, const struct proto_pulsar_metadata *m
                              is_base64 ? "true" : "false");
 }
 
-// JSON permits the character DEL, and a header does not.
+// Appends JSON with the character DEL escaped, because JSON permits it and a header does not.
 static int append(const char *text, size_t size, void *out) {
     for (size_t i = 0; i < size; i++)
         rt_buf_append(out, text[i] == '\x7f' ? RT_BYTES_LITERAL("\\u007F") : RT_BYTES(text + i, 1));
@@ -186,7 +187,7 @@ static void times(struct headers *to, const struct proto_pulsar_metadata *metada
         header_time(to, "X-Pulsar-deliver-at-time", (uint64_t)metadata->deliver_at_time);
 }
 
-// Clients hide messages of open and aborted transactions themselves.
+// Sets the headers about transactions, by which clients hide messages of open and aborted ones.
 static void transactions(struct headers *to, struct broker_topic *topic,
                          const struct managed_entry *entry,
                          const struct proto_pulsar_metadata *metadata) {
@@ -267,7 +268,8 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
     rt_buf_fini(&plain);
 }
 
-// The rest of a chunked message may never come, so a chunk counts by its own offset.
+// Returns whether all records of the entry are deleted. A chunk counts by its own offset, because
+// the rest of its message may never come.
 static bool is_deleted(struct topic_call *self, const struct managed_entry *entry,
                        struct broker_entry_facts facts) {
     const struct broker_subscription *subscription =
@@ -445,7 +447,7 @@ static void on_last(struct managed_backward_read *read, const struct managed_ent
     }
     if (decision == BROKER_DISPATCH_SKIP || (!err && is_hidden(self->topic, &facts)))
         return last_read(self, read->ordinal - 1);
-    // All earlier records are deleted, too.
+    // If this entry is deleted, all earlier records are too.
     if (!err && is_deleted(self, entry, facts)) return last_read(self, 0);
     self->call.result = topic_id_json(self, entry->position);
     if (!err && facts.is_batch) field_int(self->call.result, "batchIndex", facts.messages - 1);

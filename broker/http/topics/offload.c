@@ -14,7 +14,7 @@ static void each_start(struct topic_call *self) {
     if (!is_read || !is_valid(self->topic, until))
         return topic_refuse(self, 412,
                             "Invalid position for offload: the topic has no such ledger");
-    // No ledger lies before the position, and the topic may have no offload state.
+    // With a single ledger there is nothing to offload, and the topic may have no offload state.
     if (managed_ledger_info(self->topic->log)->ledger_count < 2) return topic_next(self);
     rt_err err = broker_offload_start(self->topic, until);
     if (err == RT_EBUSY)

@@ -73,7 +73,8 @@ static void post_partitions(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
-// The other cluster would take 404 and 405 for a broker without this route.
+// Reports every error as 503, because the other cluster would take 404 and 405 for a broker without
+// this route.
 static void preparation_reply(struct admin_call *call, const struct broker_manage_result *result) {
     if (result->error) return admin_refuse(call, 503, "%s", result->why);
     admin_reply_empty(call);
@@ -96,7 +97,7 @@ static void delete_partitions(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
-// A cluster that excludes deletions keeps its partitions.
+// A cluster that does not replicate deletions keeps its partitions.
 static void options_read(struct admin_call *call, rt_err err) {
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
     json_t *options = err ? NULL : admin_record(call);

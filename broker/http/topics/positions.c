@@ -98,8 +98,8 @@ static void on_flushed(struct managed_op *op, rt_err err) {
     if (--self->left == 0) storing_end(self);
 }
 
-// A cursor whose bookies fail tries again until it succeeds. A stopping broker waits for this call
-// before it closes its topics.
+// Cancels the flushes after a timeout. A cursor whose bookies fail retries for ever, and a stopping
+// broker waits for this call before it closes its topics.
 static void timeout_expire(struct rt_timer *timer) {
     struct storing *self = rt_container_of(timer, struct storing, timeout);
     for (size_t i = 0; i < self->count; i++) {
@@ -135,7 +135,8 @@ static void reset(struct topic_call *self, uint64_t done) {
     struct broker_subscription *subscription = topic_cursor(self);
     if (!subscription) return;  // it was deleted meanwhile
     subscription->is_fenced = false;
-    // With readCompacted it may begin before the log. A reset to a time has no position.
+    // With readCompacted the subscription may begin before the log. A reset to a time has no
+    // position.
     if (subscription->place) {
         const struct position_call *own = own_of(self);
         bool is_after = own->is_after && own->position.entry < INT64_MAX;
@@ -292,7 +293,7 @@ static void caught_up_refuse(struct topic_call *self, const char *subscription) 
                  self->topic->full, subscription);
 }
 
-// Returns NULL if all subscriptions have a backlog.
+// Returns a subscription without backlog, or NULL if all have one.
 static const struct broker_subscription *caught_up(const struct broker_topic *topic) {
     const struct broker_subscription *item = topic->subscriptions;
     while (item && (item->is_system || broker_subscription_backlog(item))) item = item->hh.next;

@@ -5,8 +5,8 @@
 
 #include "broker/http/topics/topic_call.h"
 
-// Calls topic_next when the subscription is stored, or refuses the call. NULL: all subscriptions of
-// the current topic.
+// Calls topic_next when the subscription `only` is stored, or refuses the call. If `only` is NULL,
+// waits for all subscriptions of the current topic.
 void topic_next_when_stored(struct topic_call *self, const struct broker_subscription *only);
 
 #endif

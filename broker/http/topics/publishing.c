@@ -79,7 +79,7 @@ static void reply(struct publishing *own) {
                                            "schemaVersion", (json_int_t)own->format.version));
 }
 
-// A client that is above a rate limit is slowed down by a late answer.
+// Delays the response, to slow down a client that is above a rate limit.
 static void pause_fire(struct rt_timer *timer) {
     struct publishing *own = rt_container_of(timer, struct publishing, pause);
     uint64_t step_ns = THROTTLE_STEP_MS * RT_NS_PER_MS;
@@ -228,7 +228,8 @@ static void partition_begin(struct publishing *own) {
     own->writer = broker_writer_open(service, &user, &options, &own->owner);
 }
 
-// The key as it is stored decides, so the schema has to be known.
+// Assigns the messages to partitions. That goes by the key as it is stored, so the schema has to be
+// known.
 static void messages_distribute(struct publishing *own) {
     for (size_t i = own->count; i--;) {
         struct publishing_message *message = &own->messages[i];
@@ -313,8 +314,9 @@ static void on_schema_stored(struct service_request *request,
     broker_schema_version_read(self->service.version, &own->schema.version);
     if (own->schema.type != PROTO_PULSAR_SCHEMA_KEY_VALUE)
         return publishing_begin(own, &own->schema);
-    // The registry knows a pair by its definitions. Consumers decode with the types and the layout
-    // in the properties of the stored version, which may not be those of the request.
+    // Reads the stored version of a key-value schema. The registry identifies one by its
+    // definitions alone, and consumers decode with the types and layout in its stored properties,
+    // which may differ from the request's.
     own->format.version = own->schema.version;
     schema_read(own);
 }
@@ -324,7 +326,8 @@ static void schema_store(struct publishing *own) {
                          schema_request_new(own, on_schema_stored));
 }
 
-// Plain bytes give a topic no schema. If it has one, its rule of compatibility decides.
+// Plain bytes register no schema for a topic that has none. If it has one, its compatibility rule
+// decides.
 static void on_latest_read(struct service_request *request, const struct broker_refusal *refusal) {
     struct schema_request *self = schema_request_of(request);
     struct publishing *own = self->own;
@@ -350,7 +353,8 @@ static void topic_missing(struct publishing *own) {
                  (const char *)own->name.full.data);
 }
 
-// Every broker redirects to the owner of the first partition, so that redirects have an end.
+// Redirects if this broker owns no partition. Every broker redirects to the owner of the first one,
+// so that redirects cannot loop.
 static void search_end(struct publishing *own) {
     if (own->owned_count) return schema_find(own);
     if (own->targets[0].location.kind == BROKER_LOCATION_HERE) return topic_missing(own);
@@ -405,7 +409,8 @@ static void search_begin(struct publishing *own) {
     search_continue(own);
 }
 
-// `partition` -1: the topic itself. Returns false if the name is too long.
+// Builds the name of a partition, or of the topic itself if `partition` is -1. Returns false if the
+// name is too long.
 static bool name_make(struct publishing *own, int64_t partition, struct broker_name *name) {
     struct rt_buf full = {0};
     broker_partition_name(&own->name, partition, &full);

@@ -111,7 +111,8 @@ static void on_all(struct broker_schema_op *op, rt_err err) {
     admin_reply_json(&own->topic.call, json_pack("{s:o}", "getSchemaResponses", all));
 }
 
-// Pulsar's text of these errors starts with the status, and Java clients look for it.
+// Refuses the call with a text that starts with the status, as Pulsar's does: Java clients look for
+// it.
 static void refused_reply(struct schema_call *own, rt_err err) {
     struct admin_call *call = &own->topic.call;
     const char *why = rt_arena_text(call->arena, rt_bytes_of(own->op.why.text));
@@ -271,7 +272,8 @@ static json_t *version_json(const struct proto_schema_version *version) {
                      (json_int_t)version->position.entry, "version", (json_int_t)version->version);
 }
 
-// schema_call_run has read the record. A topic without schemas has none, and the answer is empty.
+// Replies with the locator record that schema_call_run has read. A topic without schemas has none,
+// and gets an empty response.
 static void locator_reply(struct schema_call *own) {
     struct admin_call *call = &own->topic.call;
     struct proto_schema_locator locator;

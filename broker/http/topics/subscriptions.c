@@ -22,7 +22,8 @@ static struct subscription_call *own_of(struct topic_call *self) {
     return rt_container_of(self, struct subscription_call, topic);
 }
 
-// The settings of a replicated subscription travel to other clusters.
+// Records the change and replies, so that the settings of a replicated subscription are copied to
+// other clusters.
 static void noted_reply(struct topic_call *self, bool is_explicit) {
     struct admin_call *call = &self->call;
     const struct rt_bytes subscription = admin_subscription(call);
@@ -74,7 +75,8 @@ static void get_subscriptions(struct admin_call *call) {
 
 // CREATING
 
-// Properties are written with each record of the cursor, in each partition.
+// Parses the body, with a size limit, because properties are written with each record of the
+// cursor, in each partition.
 static bool properties_body(struct admin_call *call) {
     enum { BODY_MAX = 64 << 10 };
     if (rt_http_body(call->http).size <= BODY_MAX) return admin_body(call);
@@ -92,8 +94,8 @@ static bool settings_are_valid(struct admin_call *call, json_t *properties) {
     return false;
 }
 
-// Pulsar's brokers keep state of their own in such properties, with ids of ledgers that they read
-// and delete.
+// Returns whether this is a property in which Pulsar's brokers keep their own state, with ids of
+// ledgers that they read and delete.
 static bool is_internal(struct rt_bytes key) {
     return rt_bytes_starts_with(key, RT_BYTES_LITERAL("#pulsar.internal."));
 }
@@ -204,7 +206,8 @@ static void put_subscription(struct admin_call *call) {
 
 // DELETING
 
-// A deletion that one partition has refused is repeated, so the earlier ones may be done.
+// Skips a partition without the subscription: a deletion that one partition has refused is
+// repeated, so the earlier ones may be done.
 static void each_remove(struct topic_call *self) {
     if (self->partitions && self->topic->state == BROKER_TOPIC_READY &&
         !broker_topic_subscription(self->topic, admin_subscription(&self->call))) {
@@ -300,7 +303,8 @@ static void get_properties(struct admin_call *call) {
 
 static const struct rt_bytes replicated_number = RT_BYTES_LITERAL(REPLICATION_SUBSCRIPTION_MARK);
 
-// Kafka's groups travel by themselves, if their topic does.
+// Returns whether the subscription is replicated. A Kafka group is replicated automatically if its
+// topic is.
 static bool is_replicated(const struct broker_subscription *subscription) {
     return replication_position_travels(subscription) &&
            !(subscription->cursor &&

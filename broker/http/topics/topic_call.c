@@ -114,7 +114,7 @@ static void on_closed(struct broker_ending *ending, rt_err err) {
     load(rt_container_of(ending, struct topic_call, ending));
 }
 
-// A missing topic was not created: its namespace is missing, or does not allow it.
+// Explains why a missing topic was not created: its namespace is missing, or does not allow it.
 static void space_asked(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, "Namespace not found");
     admin_refuse(call, 412, "Topic does not exist and cannot be auto-created");
@@ -141,8 +141,9 @@ static void on_confirmed(struct managed_op *op, rt_err err) {
     self->each(self);
 }
 
-// Every new owner changes the version of the record, but so does this broker. If the versions
-// differ, writing the record unchanged decides: a former owner fails and closes the topic.
+// Confirms that this broker still owns the topic. Every new owner changes the record's version, but
+// so does this broker. If the versions differ, it rewrites the record unchanged: a former owner
+// fails at that and closes the topic.
 static void ownership_confirm(struct topic_call *self) {
     struct managed_stats stats;
     managed_ledger_stats(self->topic->log, &stats);
@@ -236,7 +237,8 @@ static void own_topic_enter(struct admin_call *call) {
 // TOPICS OF OTHER BROKERS. A request about one topic is redirected to its owner. For several
 // partitions, a request is forwarded to the owner of each.
 
-// Returns the end of the path that a request about all partitions has for a single one.
+// Maps the end of the path of a request about all partitions to that of the request about a single
+// one.
 static const char *suffix_of(const char *rest) {
     static const char *const pairs[][2] = {{"/partitioned-stats", "/stats"},
                                            {"/partitioned-internalStats", "/internalStats"},
@@ -349,7 +351,8 @@ void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subs
     const bool is_forced = admin_query_is_true(&self->call, "force", false);
     // With force an operator gives up a compacted ledger that is lost.
     bool gives_up = broker_compaction_lacks_ledger(self->topic) && is_forced;
-    // A listener that was switched off leaves its subscriptions behind.
+    // A superuser may delete a listener's own subscription, because a listener that was switched
+    // off leaves these behind.
     if (broker_label_is_own(rt_bytes_of(subscription->name)))
         gives_up = admin_is_superuser(&self->call);
     if (!gives_up && !topic_may_move(self, subscription)) return;

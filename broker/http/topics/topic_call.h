@@ -50,8 +50,8 @@ struct topic_call {
     topic_merge *merge;
     // Takes other results from the branch for the topic `at`, after `merge`. May be NULL.
     void (*collect)(struct topic_call *self, struct topic_call *branch);
-    // Another broker's 409 with this text means that its partition needs no change; NULL: none
-    // does.
+    // A 409 with this text from another broker means that its partition needs no change. NULL if
+    // there is no such text.
     const char *needless;
     const char *peer_query;  // replaces the query in requests to other brokers; NULL: none does
 
@@ -102,8 +102,8 @@ void topic_reply(struct topic_call *self, int status, const char *type, struct r
 
 // Sets only `name`. Returns false after refusing the call.
 bool topic_named(struct topic_call *self);
-// System topics hold what only superusers may change, such as the resource groups of topics.
-// Returns false after refusing the call.
+// Checks that the client may empty the topic. System topics hold what only superusers may change,
+// such as the resource groups of topics. Returns false after refusing the call.
 bool topic_may_be_emptied(struct topic_call *self);
 // Sets the name of the partition with the number `at`. Returns false if it is too long.
 bool topic_partition_name(struct topic_call *self, struct broker_name *name);
@@ -125,10 +125,11 @@ bool topic_partitions_path(struct topic_call *self);
 // is no record. Returns false after refusing the call.
 bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partitions);
 
-// Returns the subscription in the path, of the current topic. NULL: refused with 404 or, if the
-// topic was closed meanwhile, with 503.
+// Returns the current topic's subscription that the path names. Returns NULL after refusing the
+// call with 404 or, if the topic was closed meanwhile, with 503.
 struct broker_subscription *topic_subscription(struct topic_call *self);
-// The same, but the path may also name the cursor of a replicator, pulsar.repl.<cluster>.
+// Like topic_subscription, but the path may also name the cursor of a replicator,
+// pulsar.repl.<cluster>.
 struct broker_subscription *topic_cursor(struct topic_call *self);
 // Returns false after refusing the call, if moving or deleting the cursor would lose messages.
 bool topic_may_move(struct topic_call *self, const struct broker_subscription *subscription);

@@ -80,7 +80,8 @@ static json_t *row_of(const struct worker *worker, const struct broker_topic_rec
     return row;
 }
 
-// The offload policy may hold credentials, and a rule may hide the name of a subscription.
+// Adds the topic's policies to its row. Hides the offload policy, which may hold credentials, and
+// the policies of subscriptions, whose names a rule may hide.
 static void policies_show(json_t *row, json_t *record) {
     if (json_object_size(json_object_get(record, "offloadPolicies")))
         json_object_set_new(record, "offloadPolicies", json_string("hidden"));

@@ -66,7 +66,8 @@ static void delete_if_empty(struct admin_call *call) {
     admin_manage_run(request, admin_manage_reply);
 }
 
-// It is no parameter of DELETE, since a broker that ignored that would delete the topic.
+// A dry run of the deletion. It is a separate route, because a broker that ignored such a parameter
+// of DELETE would delete the topic.
 static void get_deletable(struct admin_call *call) {
     struct broker_manage_request *request = admin_manage_topic(call, BROKER_MANAGE_DELETE);
     if (!request) return;

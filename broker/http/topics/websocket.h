@@ -6,7 +6,8 @@
 
 struct broker_admin;
 
-// The broker has stepped aside: closes all WebSockets, so that their clients try another broker.
+// Closes all WebSockets, so that their clients try another broker. Called when this broker has
+// stepped aside.
 void broker_admin_dismiss_websockets(struct broker_admin *admin);
 
 #endif

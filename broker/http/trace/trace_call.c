@@ -19,7 +19,8 @@
 enum {
     LIMIT_DEFAULT = 20,
     LIMIT_MAX = 100,
-    // An entry is not divided between two answers, so its messages may exceed the limit.
+    // The messages found may exceed the limit, because an entry is not divided between two
+    // responses.
     FOUND_MAX = 2 * LIMIT_MAX,
     SCAN_DEFAULT = 1000000,
     SEARCH_MS = 3000,
@@ -129,7 +130,8 @@ static void states_add(struct trace_call *own, json_t *message,
                                 omitted));
 }
 
-// The subscriptions of a staging topic say nothing about the fate of a half message.
+// Adds a half message's own state, since the subscriptions of a staging topic say nothing about its
+// fate.
 static void half_state_add(struct trace_call *own, json_t *message,
                            const struct broker_entry_message *item) {
     const struct broker_halves *halves = broker_halves_of(own->topic.topic);
@@ -176,7 +178,8 @@ static uint32_t partition_of(const struct trace_call *own) {
     return partition < 0 ? 0 : (uint32_t)partition;
 }
 
-// A partition that has trimmed entries cannot tell whether an id was one of them.
+// Returns whether the message is certainly the one with this id. A partition that has trimmed
+// entries cannot tell whether the id was one of them.
 static bool is_certain(const json_t *message) {
     return !json_is_true(json_object_get(message, "isTrimmed")) ||
            trace_history_has_start(json_object_get(message, "history"));
@@ -334,7 +337,8 @@ static void key_find(struct trace_call *own) {
 
 // BY ID
 
-// Older Go producers print ids without the index, and so one id for all messages of a batch.
+// Adds a note if the entry is the first piece of a split batch: older Go producers print ids
+// without the index, and so one id for all messages of a batch.
 static void first_piece_note(struct trace_call *own, const struct managed_entry *entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(rt_slice_bytes(entry->payload), &parts)) return;
@@ -359,7 +363,7 @@ static void entry_use(struct trace_call *own, const struct managed_entry *entry)
 
 static void id_find(struct trace_call *own);
 
-// The cursors know an entry that cannot be read, too.
+// Goes on even if the entry cannot be read, because the cursors still know its state.
 static void on_entry(struct managed_lookup *lookup, const struct managed_answer *answer) {
     struct trace_call *own = rt_container_of(lookup, struct trace_call, lookup);
     const rt_err err = answer->err;
@@ -419,7 +423,8 @@ static void id_find(struct trace_call *own) {
         return partition_end(own);
     json_t *message = message_add(own, id->position, -1, true);
     note_add(message, "The entry was trimmed, unless the id is that of another topic.");
-    // Only the trimmed entry could tell whether its batch was split, and which pieces belong to it.
+    // Adds a note, because only the trimmed entry could tell whether its batch was split, and which
+    // pieces belong to it.
     if (id->index > 0) {
         note_add(message,
                  "If the broker has split the batch, this is only its first message, and "

@@ -4,7 +4,7 @@
 
 #include "broker/http/call/fields.h"
 
-// Of a longer history the first FIRST_EVENTS events and the latest ones are shown.
+// A history longer than EVENTS_MAX shows the first FIRST_EVENTS events and the latest ones.
 enum { EVENTS_MAX = 200, FIRST_EVENTS = 50, GAPS_MAX = 20 };
 
 static const char *const names[TRACE_EVENT_END] = {
@@ -129,8 +129,9 @@ void trace_history_add(json_t *history, const struct trace_event *event, const c
     struct rt_bytes subscription = event->texts[TRACE_SUBSCRIPTION];
     if (trace_event_is_gap(event->kind)) return gap_add(history, event);
     if (only && subscription.size && !rt_bytes_equal(subscription, rt_bytes_of(only))) return;
-    // The range of an event may include entries that were acknowledged before, and dispatch reports
-    // an entry as skipped after a feature has given the reason.
+    // Drops a final event if the subscription is already done with the entry. An event's range may
+    // include entries that were acknowledged before, and dispatch reports an entry as skipped after
+    // a feature has given the reason.
     if (meanings[event->kind].is_final && event->kind != TRACE_EVENT_MOVED &&
         is_done(events, subscription))
         return;

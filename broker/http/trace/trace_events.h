@@ -7,9 +7,11 @@
 #include "runtime/json/json.h"
 
 json_t *trace_history_json(void);  // without events
-// `only`: events of other subscriptions than this one are left out; NULL: none are.
+// Adds an event to the history. Unless `only` is NULL, events of other subscriptions than `only`
+// are left out.
 void trace_history_add(json_t *history, const struct trace_event *event, const char *only);
-// Says what may be missing. `err` is that of the search, and one of `sample` keys is recorded.
+// Adds to the history what may be missing from it. `err` is the result of the search, and one in
+// `sample` keys is recorded.
 void trace_history_conclude(json_t *history, rt_err err, uint64_t sample);
 // Whether the history has seen the entry being stored in its topic. Accepts NULL.
 bool trace_history_has_start(const json_t *history);

@@ -6,7 +6,8 @@
 
 enum { NUMBERS_MAX = 4 };
 
-// Returns the count of the numbers, each -1 or above. 0: the text has something else, or too many.
+// Parses a list of numbers, each -1 or above, and returns their count. Returns 0 if the text has
+// something else, or too many.
 static size_t numbers_parse(struct rt_bytes text, char separator, int64_t numbers[NUMBERS_MAX]) {
     for (size_t count = 0; count < NUMBERS_MAX && text.size;) {
         const uint8_t *end = memchr(text.data, separator, text.size);

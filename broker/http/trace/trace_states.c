@@ -15,7 +15,7 @@
 #include "broker/parts/transactions/stats.h"
 #include "broker/topic/blocked_reason.h"
 
-// COUNTED_MAX: over a longer distance the unacknowledged entries are estimated.
+// Beyond COUNTED_MAX entries, the number of unacknowledged ones is estimated instead of counted.
 enum { STATES_MAX = 100, COUNTED_MAX = 1 << 18, OPENED_BYTES_MAX = 64 << 20, TEXT_SIZE = 2048 };
 
 // One message on one subscription.
@@ -50,7 +50,8 @@ static const char *until_set(struct view *view, uint64_t ms) {
     return field_time(&view->arena, ms);
 }
 
-// Each subscription with a filter opens the entry again, so the call has a budget for that.
+// Applies the subscription's filter to the entry. The call has a budget for this, because each
+// subscription with a filter decodes the entry again.
 static enum broker_filters_fate fate_find(struct view *view) {
     const struct trace_subject *subject = view->subject;
     if (!subject->facts || !view->subscription->is_filtered) return BROKER_FILTERS_MATCHES;
@@ -90,7 +91,8 @@ static bool is_acknowledged_in_transaction(struct view *view) {
                      "acknowledged in a transaction that is still open");
 }
 
-// The entry may be pending nevertheless, since a consumer gets only the matching part of a batch.
+// Sets the state of a message that a filter excludes. Its entry may still be pending, since a
+// consumer gets only the matching part of a batch.
 static bool is_filtered(struct view *view) {
     enum broker_filters_fate fate = fate_find(view);
     if (fate == BROKER_FILTERS_REJECTED)
@@ -174,7 +176,8 @@ static bool is_failed(struct view *view) {
                      until_set(view, retry->due_ms), retry->failures, plural);
 }
 
-// Without consumers the type of a subscription is open, and only some types delay messages.
+// Sets the state of a delayed message. Only some subscription types delay messages, and without
+// consumers the type is undecided.
 static bool is_delayed(struct view *view) {
     const struct broker_subscription *subscription = view->subscription;
     const struct broker_entry_facts *facts = view->subject->facts;

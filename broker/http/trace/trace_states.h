@@ -19,8 +19,8 @@ struct trace_subject {
     size_t *opened_bytes;                    // what filters have examined for this call
 };
 
-// Appends an object for each subscription and replicator that the client sees to `states`, up to a
-// limit. `only`: for the one with this name; NULL: for all. Returns how many exceed the limit.
+// Appends to `states` an object for each subscription and replicator that the client sees, up to a
+// limit, or just for the one named `only` unless that is NULL. Returns how many exceed the limit.
 size_t trace_states_add(const struct admin_call *call, const struct broker_topic *topic,
                         const struct trace_subject *subject, const char *only, json_t *states);
 

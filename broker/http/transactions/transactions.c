@@ -101,12 +101,13 @@ static void reply_stats(struct admin_call *call) {
 
 // TRANSACTIONS
 
-// Transactions name roles and topics of any tenant, so only superusers see all of those of others.
+// Returns whether the client may see the whole transaction: only its owner and superusers may,
+// because transactions name roles and topics of any tenant.
 static bool may_see(const struct admin_call *call, const char *owner) {
     return admin_is_superuser(call) || (owner && call->role && strcmp(owner, call->role) == 0);
 }
 
-// Which topic or subscription has not confirmed the end of the transaction.
+// Adds which topic or subscription has not confirmed the end of the transaction.
 static void trouble_fill(json_t *out, const struct txn *txn) {
     const struct txn_participant *participant;
     const char *trouble = txn_coordinator_trouble(txn, &participant);
@@ -241,8 +242,8 @@ static void reply_slow(struct admin_call *call) {
     admin_reply_json(call, out);
 }
 
-// ABORTING ends when all topics and subscriptions have confirmed it. That may take for ever, but
-// the broker waits for this call when it stops.
+// ABORTING ends when all topics and subscriptions have confirmed it. That may take for ever, so
+// there is a timeout: a stopping broker waits for this call.
 
 enum { ABORT_MS = 10000 };
 
@@ -307,7 +308,8 @@ static void get_internals(struct admin_call *call) {
 
 static void each_next(struct admin_call *call);
 
-// Another broker has answered to the role of this one.
+// Merges the transactions that the client may see. The other broker has answered with the rights of
+// this broker's role.
 static void slow_merge(struct txn_call *self, json_t *answer) {
     const char *id;
     json_t *item;
@@ -418,7 +420,8 @@ static void get_coordinators(struct admin_call *call) {
     if (is_enabled(call)) each_run(call, json_array(), each_owner, each_other_owner);
 }
 
-// Existing transactions name their coordinator, so none may be taken away.
+// Raises the number of coordinators. It cannot be lowered, because existing transactions name their
+// coordinator.
 static bool count_set(struct admin_call *call, json_t *record) {
     json_int_t count = json_integer_value(call->body);
     if (count > json_integer_value(json_object_get(record, "partitions")) && count <= INT16_MAX)

@@ -20,10 +20,11 @@ struct module {
     // Opens ports, on the first loop only. `address` is for the ports of AMQP itself.
     rt_err (*listen)(struct amqp_server *server, struct broker_address *address,
                      struct rt_why *why);
-    // The topics still work. One module has drained on all loops before the next begins.
+    // Runs while the topics still work. One module has drained on all loops before the next begins.
     step_fn *drain;
-    // The topics are closed, and `drain` may have been left out. One module has stopped on all
-    // loops before the next begins, so posts between loops still find the state of every module.
+    // Runs after the topics are closed; `drain` may have been skipped. One module has stopped on
+    // all loops before the next begins, so posts between loops still find the state of every
+    // module.
     step_fn *stop;
     // Frees the loop's state. Other loops may have closed already.
     step_fn *close;

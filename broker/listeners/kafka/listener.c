@@ -1,4 +1,4 @@
-// The listener's row, with its keys of broker.conf and its metrics.
+// Kafka's entry in the table of listeners, with its keys of broker.conf and its metrics.
 #include "broker/listeners/kafka/listener.h"
 
 #include "broker/listeners/kafka/core/endpoints.h"

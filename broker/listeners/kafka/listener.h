@@ -1,4 +1,4 @@
-// The row of Kafka's listener.
+// Kafka's entry in the table of listeners.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_LISTENER_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_LISTENER_H
 

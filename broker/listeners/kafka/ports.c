@@ -41,7 +41,7 @@ rt_err kafka_listener_open_loop(struct broker_listener *listener, struct broker_
     return RT_OK;
 }
 
-// Without an entry in kafkaAdvertisedListeners, clients are sent to where the port listens.
+// Without an entry in kafkaAdvertisedListeners, the port's own listening address is advertised.
 static void endpoint_advertise(struct broker_endpoint *endpoint, const char *advertised) {
     struct broker_endpoint shown;
     if (!kafka_endpoint_find(advertised, endpoint->scheme, &shown)) shown = *endpoint;

@@ -1,4 +1,5 @@
-// The functions of the listener's row (broker/service/listener.h): its ports, start and stop.
+// The functions of the listener's table entry (broker/service/listener.h): its ports, start and
+// stop.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_PORTS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_PORTS_H
 

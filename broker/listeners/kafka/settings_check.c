@@ -6,7 +6,7 @@
 #include "broker/listeners/kafka/security/login.h"
 #include "runtime/text/comma_list.h"
 
-// Returns what the broker lacks for this endpoint; NULL: nothing.
+// Returns the setting that the broker lacks for this endpoint, or NULL.
 static const char *endpoint_needs(const struct broker_config *config,
                                   const struct broker_endpoint *endpoint) {
     if (endpoint->has_sasl && !config->authenticates) return "authenticationEnabled=true";

@@ -1,4 +1,4 @@
-// The listener's row, with its keys of broker.conf.
+// MQTT's entry in the table of listeners, with its keys of broker.conf.
 #include "broker/listeners/mqtt/front/front.h"
 #include "broker/listeners/mqtt/listener.h"
 #include "broker/service/listener_keys.h"
@@ -117,7 +117,8 @@ static rt_err settings_check(const struct broker_config *config, const void *val
     return mqtt_front_check(config, values, why);
 }
 
-// An operator who lowers only the limits of a session may expect it to stay within them.
+// Warns if only the limits of a session were lowered, since the operator may expect it to stay
+// within them.
 static rt_err listener_listen(struct broker_listener *listener, struct broker_address *address,
                               struct rt_why *why) {
     const struct mqtt_settings *settings = listener->settings;

@@ -1,4 +1,4 @@
-// The row of the MQTT listener (keys.c), and the steps of its life in a broker (listener.c).
+// The MQTT listener's table entry (keys.c), and the steps of its life in a broker (listener.c).
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LISTENER_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LISTENER_H
 

@@ -9,8 +9,8 @@
 
 enum { ANSWERED_MAX = 8192, CROSSING_S = 10 };
 
-// The content is part of the key because a program with a raw socket may use one id for all its
-// requests. It has no padding.
+// The key includes the content's checksum and size, because a program with a raw socket may use one
+// id for all its requests. The struct has no padding.
 struct call_key {
     uint32_t checksum, size;
     struct rt_nng_route route;
@@ -48,7 +48,8 @@ static void kept_reply_send(const struct broker_nng_call *call) {
                  RT_BYTES_LITERAL("\n"));
 }
 
-// A copy that comes soon after the reply has crossed it. A later one means that nng has dropped it.
+// A copy of a request that comes soon after the reply has merely crossed it. A later copy means
+// that nng has dropped the reply.
 static bool is_reply_lost(const struct broker_nng_call *call) {
     return call->is_answered &&
            rt_loop_now(call->server->loop) - call->answered_ns > CROSSING_S * RT_NS_PER_S;

@@ -29,15 +29,15 @@ struct broker_nng_handle {
     bool is_closing;
 };
 
-// Finds the handle for these names, or adds one, which is zeroed behind the handle and which the
-// caller opens. Returns NULL if the listener or the role has too many.
+// Finds the handle for these names, or adds one, which the caller opens. The memory after a new
+// handle is zeroed. Returns NULL if the listener or the role has too many.
 struct broker_nng_handle *broker_nng_handle_find_or_add(struct broker_nng_server *server,
                                                         const struct broker_nng_handle_kind *kind,
                                                         const struct broker_nng_login *login,
                                                         struct rt_bytes topic, struct rt_bytes name,
                                                         bool *is_new);
 void broker_nng_call_refuse_handle(struct broker_nng_call *call);  // after that NULL
-// The next request opens another one. Idempotent.
+// Closes the handle; the next request opens a new one. Idempotent.
 void broker_nng_handle_close(struct broker_nng_handle *handle,
                              const struct broker_handle_result *result);
 

@@ -27,7 +27,7 @@ static bool has_room(const struct broker_nng_server *server) {
            (size_t)server->settings->pending_bytes_max / PENDING_BYTES_PARTS;
 }
 
-// Its check has a copy of the token.
+// Counts the token twice, since the wait's check has a copy of it.
 static size_t wait_size(const struct broker_nng_key_wait *wait) {
     return CHECK_BYTES + sizeof(*wait) + 2 * (size_t)wait->hh.keylen;
 }
@@ -110,7 +110,7 @@ const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *
     if (token.size) HASH_FIND(hh, server->key_waits, token.data, token.size, wait);
     rt_err err = wait && wait->check ? RT_EAGAIN : broker_nng_log_in(server, token, &login, &why);
     if (!err) return login;
-    // A pushed message cannot be refused, and holds its connection instead.
+    // A pushed message cannot be refused, so it waits and pauses its connection instead.
     bool may_wait = has_room(server) || broker_nng_call_is_push(call);
     if (!wait && token.size && may_wait && !server->is_stopping)
         wait = wait_begin(server, token, retry);

@@ -9,8 +9,8 @@
 
 typedef void broker_nng_retry_fn(struct broker_nng_server *server, struct broker_nng_call *call,
                                  struct rt_bytes body);
-// Returns the login for the token of server->request. NULL: the call was refused, or it waits; a
-// request that has waited is given to `retry`.
+// Returns the login for the token of server->request, or NULL if the call was refused or has to
+// wait. A request that has waited is given to `retry`.
 const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *server,
                                                       struct broker_nng_call *call,
                                                       struct rt_bytes body,

@@ -1,4 +1,4 @@
-// The listener's row: its sockets, the way from a message to its verb, and its end.
+// The nng listener's table entry: its sockets, the way from a message to its verb, and its end.
 #include "broker/listeners/nng/listener.h"
 
 #include <assert.h>
@@ -90,8 +90,8 @@ static void connections_count(struct listener *self) {
     self->connections_counted = count;
 }
 
-// STEPPING ASIDE. nng has no way to turn a client away, so the sockets close meanwhile, and clients
-// use their other addresses.
+// STEPPING ASIDE. nng has no way to turn a client away, so the sockets are closed while the broker
+// steps aside, and clients use their other addresses.
 
 static void socket_reopen(struct broker_nng_server *server, enum rt_nng_protocol protocol) {
     struct rt_nng_socket *socket = &server->sockets[protocol];
@@ -158,8 +158,9 @@ static void url_announce(struct listener *self, enum rt_nng_protocol protocol, c
     if (!is_tls) advertised->port = address.port;
 }
 
-// nng disconnects a peer whose message is above its limit, and a REQ socket then sends it again
-// for ever. So the limit leaves room for an answer to a message that is merely too large.
+// The socket's size limit is well above the broker's, so that a message that is merely too large
+// gets an error. nng disconnects a peer that exceeds the socket's limit, and a REQ socket then
+// resends for ever.
 static rt_err socket_open(struct listener *self, enum rt_nng_protocol protocol,
                           struct broker_address *advertised, struct rt_why *why) {
     static const struct rt_nng_events events = {on_message, on_socket_closed, on_head};

@@ -61,7 +61,7 @@ static struct publish *publish_new(struct producer *producer, struct broker_nng_
     return publish;
 }
 
-// Its call has ended.
+// Frees a publish whose call has ended.
 static void publish_free(struct publish *publish) {
     struct producer *producer = publish->producer;
     struct broker_nng_server *server = producer->handle.server;

@@ -22,7 +22,7 @@ static size_t producer_limit(const struct broker_nng_server *server,
     return (of_server < of_role ? of_server : of_role) / FREE_PARTS;
 }
 
-// Returns the share that has no room, or NULL. Such a share has messages, whose results release the
+// Returns the share that is full, or NULL. Such a share has messages, whose results release the
 // connections that wait for it.
 static struct broker_nng_push_share *full_share_of(struct broker_nng_server *server,
                                                    struct broker_nng_account *account,
@@ -46,8 +46,8 @@ bool broker_nng_push_admit(struct broker_nng_server *server, struct broker_nng_a
     return true;
 }
 
-// The first connection goes last. It may be the one that has taken all the room, and the others
-// would otherwise never get any.
+// Releases the first connection last. It may be the one that has filled the share, and the others
+// would otherwise never get a turn.
 static void share_release(struct broker_nng_server *server, struct broker_nng_push_share *share) {
     size_t count = share->held.size / sizeof(uint32_t);
     for (size_t i = 1; i <= count; i++) {

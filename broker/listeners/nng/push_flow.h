@@ -14,7 +14,7 @@
 // that is being delivered was held; it comes again.
 bool broker_nng_push_admit(struct broker_nng_server *server, struct broker_nng_account *account,
                            struct broker_nng_push_share *producer, size_t cost);
-// An admitted message has its result.
+// Called when an admitted message has its result.
 void broker_nng_push_finish(struct broker_nng_server *server, struct broker_nng_account *account,
                             struct broker_nng_push_share *producer, size_t cost);
 

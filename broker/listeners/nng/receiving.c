@@ -33,7 +33,7 @@ struct consumer {
     bool is_open;
 };
 
-// A receive that has no message yet. Its time runs once the subscriber is open.
+// A receive request that has no message yet. Its timeout starts once the subscriber is open.
 struct waiter {
     struct consumer *consumer;
     struct broker_nng_call *call;
@@ -196,13 +196,14 @@ static void on_room(struct rt_account_wait *room) {
     waiters_serve(CONSUMER_OF(room, room));
 }
 
-// The consumer's own messages do not count, or a very large one would wait for itself.
+// The consumer's own messages do not count, or a very large one would wait for the memory that it
+// takes itself.
 static bool lacks_memory(const struct consumer *consumer, const struct rt_budget *flight) {
     return rt_budget_is_tight_without(
         flight, broker_subscriber_held_bytes(consumer->subscriber) + consumer->begun_bytes);
 }
 
-// A reply is a copy, which stays until its peer has read it.
+// Each reply is a copy of its message, which takes memory until the peer has read it.
 static void waiters_serve(struct consumer *consumer) {
     struct rt_loop *loop = consumer->handle.server->loop;
     struct rt_account *memory = consumer->handle.account->memory;
@@ -283,7 +284,8 @@ static void consumer_open(struct consumer *consumer, const struct broker_nng_log
     struct broker_nng_server *server = consumer->handle.server;
     const struct broker_nng_request *request = &server->request;
     const char *const topics[] = {(const char *)request->topic.data};
-    // An id has no size of its batch, so it has to name the same message under every filter.
+    // Asks for the stored indexes within batches: an id lacks the size of its batch, so it has to
+    // name the same message under every filter.
     const struct proto_pulsar_property indexes = {RT_BYTES_LITERAL("queue.indexes"),
                                                   RT_BYTES_LITERAL("stored")};
     const struct broker_subscriber_options options = {

@@ -28,7 +28,7 @@ enum broker_nng_verb {
 struct broker_nng_request {
     enum broker_nng_verb verb;
     struct rt_bytes token;  // empty: none
-    // These have a NUL behind them, or are empty.
+    // These are NUL-terminated, or empty.
     struct rt_bytes topic_as_given, topic, subscription, producer;
     struct rt_bytes id;  // of ack and nack
 
@@ -42,7 +42,7 @@ struct broker_nng_request {
     struct proto_pulsar_property properties[BROKER_NNG_PROPERTIES_MAX];
 };
 
-// RT_EINVAL: `why` says what is wrong. It quotes no value, since that might be a token.
+// On RT_EINVAL, `why` says what is wrong. It quotes no value, since that might be a token.
 rt_err broker_nng_request_parse(struct broker_nng_request *request, struct rt_bytes bytes,
                                 struct rt_why *why);
 void broker_nng_request_fini(struct broker_nng_request *request);

@@ -19,7 +19,8 @@ enum broker_nng_statistic {
 
 enum { BROKER_NNG_SOCKETS = RT_NNG_PUB + 1 };
 
-// The pushed messages without a result of a producer, of a role or of the listener.
+// Counts the pushed messages that have no result yet, for one producer, one role or the whole
+// listener.
 struct broker_nng_push_share {
     size_t bytes;
     struct rt_buf held;  // results of rt_nng_hold: the connections that wait for room here

@@ -16,12 +16,13 @@ struct broker_nng_settings {
 enum { BROKER_NNG_KEYS = 7 };
 extern const struct rt_option broker_nng_keys[BROKER_NNG_KEYS];
 
-// These two are members of the listener's row.
+// These two are members of the listener's table entry.
 bool broker_nng_settings_are_enabled(const void *settings);
 rt_err broker_nng_settings_check(const struct broker_config *config, const void *settings,
                                  struct rt_why *why);
 
-// Returns the URLs of one socket, separated by commas, which the caller frees. "": it stays closed.
+// Returns the comma-separated URLs of one socket, or "" if it stays closed. The caller frees the
+// result.
 char *broker_nng_urls_of(const struct broker_config *config,
                          const struct broker_nng_settings *settings, enum rt_nng_protocol protocol);
 const char *broker_nng_key_of(enum rt_nng_protocol protocol);

@@ -43,7 +43,8 @@ static struct broker_nng_account *account_of(struct broker_nng_server *server,
 
 // LOGINS
 
-// A principal that has logged in ends in the same turn. Handles watch expiry and grants.
+// Never called: a principal that has logged in ends in the same turn. Handles watch expiry and
+// grants.
 static void on_access_lost(struct broker_principal *principal, enum broker_access_loss loss,
                            struct broker_grant *grant) {
     (void)principal, (void)loss, (void)grant;

@@ -28,10 +28,12 @@ struct broker_nng_login {
     struct broker_handle_user user;
 };
 
-// Uses the keys that are known. The errors are those of broker_principal_login.
+// Logs in with the issuer keys that are already known. The errors are those of
+// broker_principal_login.
 rt_err broker_nng_log_in(struct broker_nng_server *server, struct rt_bytes token,
                          const struct broker_nng_login **login, struct rt_why *why);
-// Called every second, so that a token is verified once a second, and not for each request.
+// Clears the cached logins. Called every second, so that a token is verified once a second, and not
+// for each request.
 void broker_nng_logins_forget(struct broker_nng_server *server);
 
 struct broker_nng_account *broker_nng_account_ref(struct broker_nng_account *account);

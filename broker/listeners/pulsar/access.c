@@ -11,7 +11,7 @@ enum { NAME_SIZE = 256 };
 
 // AUTHENTICATION
 
-// `name` receives the common name of the client's certificate, unless a front has forwarded it.
+// `name` receives the common name of the client's certificate, unless a gateway has forwarded it.
 static struct broker_login login_of(struct broker_conn *conn, struct rt_bytes method,
                                     struct rt_bytes data, char name[NAME_SIZE]) {
     (void)rt_conn_certified_name(&conn->stream, name, NAME_SIZE);
@@ -40,7 +40,8 @@ static void login_fail(struct broker_conn *conn, rt_err err, const char *why) {
     client_refuse(conn, PROTO_PULSAR_ERR_SERVICE_NOT_READY, why);
 }
 
-// A broker that connects for a client hides that client's address.
+// Whether the client is another broker. One that connects on behalf of a client hides that client's
+// address.
 static bool is_of_broker(struct rt_bytes client) {
     return rt_bytes_equal(client, RT_BYTES_LITERAL(BROKER_LINK_CLIENT));
 }
@@ -71,7 +72,8 @@ void conn_access_authenticate(struct broker_conn *conn,
     on_login(&conn->principal, err, why.text);
 }
 
-// Without authorization only their names tell the connections of brokers from those of clients.
+// Connections of brokers do not count. Without authorization, only the client name tells them from
+// those of clients.
 bool conn_access_use_tenant(struct broker_conn *conn, struct rt_bytes topic, uint64_t request) {
     const struct broker_service *service = conn->server->service;
     const struct broker_tenant_client client = {.role = conn->principal.role,
@@ -93,7 +95,7 @@ bool conn_access_use_tenant(struct broker_conn *conn, struct rt_bytes topic, uin
     return is_admitted;
 }
 
-// BEHIND A FRONT. The first server that gets the client authenticates it and refreshes its
+// BEHIND A GATEWAY. The first server that gets the client authenticates it and refreshes its
 // credentials. The servers of the other loops accept the forwarded identity, and send no PINGs to
 // keep the connection alive.
 
@@ -184,7 +186,7 @@ static void challenge_send(struct broker_conn *conn) {
     broker_conn_send(conn, &command);
 }
 
-// Each grant of a producer or consumer has its own callback.
+// `grant` is always NULL, since each grant of a producer or consumer has its own callback.
 static void on_access_lost(struct broker_principal *principal, enum broker_access_loss loss,
                            struct broker_grant *grant) {
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);

@@ -94,7 +94,8 @@ static bool adopt_ledger(struct conn_consumer *consumer, const struct proto_puls
     return true;
 }
 
-// Other brokers ignore the property and answer at once, so the answer says that it was understood.
+// The reply says "stored" to show that the property was understood, since other brokers ignore it
+// and reply at once.
 static void answer_when_stored(struct conn_consumer *consumer, const struct proto_pulsar_ack *ack) {
     struct ack_request *self = request_new(consumer->conn, ack);
     self->response.message = RT_BYTES_LITERAL("stored");

@@ -83,7 +83,7 @@ static bool is_join(enum proto_pulsar_type type) {
            type == PROTO_PULSAR_ADD_SUBSCRIPTION_TO_TXN;
 }
 
-// Finds what the command names. Returns false if that is nothing.
+// Finds the topic or namespace that the command names. Returns false if it names none.
 static bool need_of(const struct proto_pulsar_command *command, struct need *need) {
     *need = (struct need){0};
     if (is_join(command->type)) return join_need_of(command, 0, need);
@@ -192,7 +192,8 @@ bool conn_access_defers(struct broker_conn *conn, const struct proto_pulsar_comm
         broker_conn_request_add(conn, &deferred->pending, deferred_free);
         return true;
     }
-    // The handler reports the invalid name, but coordinators do not look at names.
+    // The name is invalid. A handler reports that itself, but coordinators do not look at names, so
+    // a command that adds to a transaction is refused here.
     const struct broker_refusal refusal = refusal_of(deferred, RT_EACCESS);
     struct proto_pulsar_command refused = *command;
     rt_free(deferred);

@@ -23,7 +23,8 @@ static void client_lives(struct broker_conn *conn) {
     conn_consumers_live(conn);
 }
 
-// Reports the ends that the broker has caused. Clients end connections in many ways.
+// Warns only if the broker has caused the end of the connection. Clients end connections in many
+// ways.
 static void end_log(struct broker_conn *conn, rt_err why) {
     const char *peer = rt_conn_peer(&conn->stream);
     const char *reason = conn->is_silent ? "the client has not answered a PING and reads nothing"
@@ -114,7 +115,7 @@ static const struct {
     enum conn_right right;  // before `run`, so that a row without it does not compile
     conn_handler *run;
     // Sends the error for a missing permission, in the response type of the command, because
-    // clients ignore any other. NULL: ERROR.
+    // clients ignore any other. If NULL, ERROR is sent.
     void (*refuse)(struct broker_conn *conn, uint64_t request,
                    const struct broker_refusal *refusal);
 } handlers[PROTO_PULSAR_TYPES] = {
@@ -264,7 +265,7 @@ static void on_dismissed(struct broker_connection *admission) {
     rt_conn_finish(&rt_container_of(admission, struct broker_conn, admission)->stream);
 }
 
-// The client's address is known, so the connection is counted.
+// Called when the client's address is known. Counts the connection against the limits.
 static void on_peer(struct rt_conn *stream) {
     struct broker_conn *conn = rt_container_of(stream, struct broker_conn, stream);
     conn->admission.dismissed = on_dismissed;

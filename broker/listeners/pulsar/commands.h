@@ -29,8 +29,8 @@ rt_err on_topics(struct broker_conn *conn, struct proto_pulsar_command *command)
 rt_err on_watch_topics(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_watch_close(struct broker_conn *conn, struct proto_pulsar_command *command);
 void conn_watches_end(struct broker_conn *conn);
-// schemas.c
-// A command may add this many topics or subscriptions to a transaction. Clients add one at a time.
+// schemas.c. A command may add this many topics or subscriptions to a transaction. Clients add one
+// at a time.
 enum { CONN_TXN_JOIN_MAX = 1000 };
 void conn_txn_partition_refuse(struct broker_conn *conn, uint64_t request,
                                const struct broker_refusal *refusal);
@@ -66,13 +66,12 @@ void conn_producers_live(struct broker_conn *conn);
 rt_err on_subscribe(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_flow(struct broker_conn *conn, struct proto_pulsar_command *command);
 rt_err on_close_consumer(struct broker_conn *conn, struct proto_pulsar_command *command);
-// Follows the ERROR that answers the SUBSCRIBE of consumer `id`.
+// Call this after sending the ERROR that answers the SUBSCRIBE of consumer `id`.
 void conn_subscribe_refused(struct broker_conn *conn, uint64_t id);
 void conn_consumers_end(struct broker_conn *conn);
 void conn_consumers_ready(struct broker_conn *conn);  // its output was sent
 void conn_consumers_live(struct broker_conn *conn);   // the client has answered a probe
-// fetches.c
-// Returns false if the request is not for a fetch. Otherwise it has been answered.
+// fetches.c. Returns false if the request is not for a fetch. Otherwise it has been answered.
 bool conn_fetch_start(struct broker_conn *conn, const struct proto_pulsar_subscribe *request);
 void conn_fetch_hurry(struct broker_conn *conn, uint64_t id);
 void conn_fetch_close(struct broker_conn *conn, uint64_t id);

@@ -25,8 +25,8 @@ enum {
 // number the connection is not read.
 enum { REQUESTS_HIGH = 5000 };
 
-// Topics being loaded for one connection. A client that asks for a million topics has to wait for
-// each of them, but other clients have not.
+// Topics being loaded for one connection. Above this number it is not read, so a client that asks
+// for a million topics has to wait, but other clients do not.
 enum { LOADS_HIGH = 400 };
 
 // Output queued for a connection with consumers whose client does not read it. Above this size the
@@ -94,7 +94,8 @@ static bool has_unread(const struct broker_conn *conn) {
            (!conn->consumers || rt_conn_queued_bytes(&conn->stream) > UNREAD_BYTES_HIGH);
 }
 
-// A tenant's producers leave most of its memory to its consumers.
+// Whether the account's pending publishes exceed its limits, which leave most of a tenant's memory
+// to its consumers.
 static bool is_crowded(const struct conn_load *load, const struct rt_loop *loop) {
     if (load->pending > ALL_PENDING_HIGH || load->pending_bytes > ALL_PENDING_BYTES_HIGH)
         return true;
@@ -112,7 +113,8 @@ static bool has_pending(const struct broker_conn *conn, unsigned part) {
 }
 
 void broker_conn_pause_update(struct broker_conn *conn) {
-    // Resuming as soon as one operation has ended would cost a turn for each.
+    // A paused connection resumes only at half the limit: resuming as soon as one operation has
+    // ended would cost a turn for each.
     size_t requests_max = conn->is_paused ? REQUESTS_HIGH / 2 : REQUESTS_HIGH;
     bool is_over = has_pending(conn, 1) || conn->holds > conn->attached + requests_max ||
                    rt_timer_is_armed(&conn->throttle) || conn->loads > LOADS_HIGH ||
@@ -188,7 +190,8 @@ static void load_join(struct broker_conn *conn) {
     conn->load = load;
 }
 
-// A front has the socket, and so the receive buffers.
+// Tells the gateway the client's account, since the gateway has the socket, and so the receive
+// buffers.
 static void front_tell(struct broker_conn *conn) {
     if (!conn->server->is_shard || conn->state == CONN_OVER) return;
     broker_forwarded_account_encode(rt_bytes_of(rt_account_name(conn->load->account)), &conn->out);

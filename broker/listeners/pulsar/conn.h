@@ -49,7 +49,7 @@ struct broker_server {
     uint64_t accepted;  // number of connections so far
     struct rt_log_limit log_limit;
     struct send_latency latency;
-    // is_shard: connections come from a front (broker/listeners/pulsar/front).
+    // is_shard: connections come from a gateway (broker/listeners/pulsar/front).
     bool is_shard, exposes_entry_metadata;
     struct rt_task *closed;
 };
@@ -92,7 +92,7 @@ struct broker_conn {
     struct broker_principal principal;
     struct broker_tenant_uses tenants;
     void (*logged_in)(struct broker_conn *conn);
-    // The common name of the client's certificate if a front has forwarded it, otherwise NULL.
+    // The common name of the client's certificate if a gateway has forwarded it, otherwise NULL.
     char *certificate;
     char *network;  // the advertised listener of the port that the client came in on; NULL: none
     uint64_t turn_began_ns;  // when its first command of this turn began
@@ -114,8 +114,7 @@ struct conn_request {
     void (*end)(struct conn_request *request);  // removes `link`, and drops the connection
 };
 
-// conn.c
-// Holds the connection for the request.
+// conn.c. Adds the request, and keeps the connection in memory for it.
 void broker_conn_request_add(struct broker_conn *conn, struct conn_request *request,
                              void (*end)(struct conn_request *request));
 // Returns the code for an error of broker_resolve_name. A name that is only too long gets
@@ -150,7 +149,7 @@ void broker_conn_release(struct broker_conn *conn, size_t bytes);
 void broker_conn_loads(struct broker_conn *conn, int more);
 // Reads the client again, or stops reading it, depending on its limits.
 void broker_conn_pause_update(struct broker_conn *conn);
-// Stops reading for this time.
+// Stops reading the client for `wait_ns`.
 void broker_conn_throttle(struct broker_conn *conn, uint64_t wait_ns);
 // Frees a server that is closing once nothing uses it any more.
 void broker_server_maybe_closed(struct broker_server *server);

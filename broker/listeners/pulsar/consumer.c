@@ -43,7 +43,7 @@ void conn_consumers_live(struct broker_conn *conn) {
         service_consumer_confirm_alive(consumer->attached);
 }
 
-// Returns the consumer whose turn it is when the output has room again. One read of entries is a
+// Returns the consumer whose turn it is when the output is no longer full. One read of entries is a
 // turn: a consumer that the full output interrupted goes on, otherwise the next one follows.
 static struct conn_consumer *next_served(struct broker_conn *conn) {
     uint64_t id = conn->has_waiting ? conn->waits_first : conn->last_served;
@@ -131,8 +131,8 @@ static void close_send(struct broker_conn *conn, uint64_t id, struct service_des
     broker_conn_send(conn, &command);
 }
 
-// The library for C++ 4, from 4.0.1 on, takes a refused consumer for connected, and tries again
-// only when that is closed (docs/protocols/pulsar-wire-behaviour.md, 9).
+// Sends CLOSE_CONSUMER to the C++ library 4, from 4.0.1 on. It takes a refused consumer for
+// connected, and retries only when that is closed (docs/protocols/pulsar-wire-behaviour.md, 9).
 void conn_subscribe_refused(struct broker_conn *conn, uint64_t id) {
     const struct rt_bytes client = rt_bytes_of(conn->client);
     if (rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-CPP-v4.")) &&
@@ -160,7 +160,7 @@ static void on_activated(void *context, bool is_active) {
 }
 
 // These libraries close their connection at REACHED_END_OF_TOPIC, and would get it again with each
-// new one: docs/protocols/pulsar-wire-behaviour.md, 16.1. Python and Node.js use that for C++.
+// new one: docs/protocols/pulsar-wire-behaviour.md, 16.1. Python and Node.js use the C++ library.
 static bool fails_at_end(const struct broker_conn *conn) {
     const struct rt_bytes client = rt_bytes_of(conn->client);
     return rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-CPP")) ||
@@ -229,9 +229,9 @@ static void convert_keys(struct broker_conn *conn, const struct proto_pulsar_key
     options->range_count = keys->hash_ranges_count;
 }
 
-// The clients for Java, which before 3.0 name only their version, and for Go close the connection
-// at a frame above the announced size (docs/protocols/pulsar-wire-behaviour.md). The others read
-// any.
+// The Java and Go clients close the connection at a frame above the announced size
+// (docs/protocols/pulsar-wire-behaviour.md). Other clients read frames of any size. Java before 3.0
+// names only its version.
 static uint32_t entry_size_max(const struct broker_conn *conn) {
     enum { COMMAND_ROOM = 64 };
     const struct rt_bytes client = rt_bytes_of(conn->client);

@@ -9,7 +9,7 @@
 #include "broker/service/fetch/wire.h"
 #include "proto/pulsar/fetch_names.h"
 
-// Lasts until CLOSE_CONSUMER, because a front remembers its id until then.
+// Lasts until CLOSE_CONSUMER, because a gateway remembers its id until then.
 struct conn_fetch {
     uint64_t id;
     UT_hash_handle hh;

@@ -35,8 +35,8 @@ rt_err broker_forwarded_client_decode(struct rt_bytes packet,
 void broker_forwarded_client_encode(const struct broker_forwarded_client *forwarded_client,
                                     struct rt_buf *frame);
 
-// A server also tells the front which account the client has (broker/service/identity.h): the size,
-// 0xFFFFFFFE, and the name. Only a server sends it.
+// A server also tells the gateway which account the client has (broker/service/identity.h): the
+// size, 0xFFFFFFFE, and the name. Only a server sends it.
 void broker_forwarded_account_encode(struct rt_bytes name, struct rt_buf *frame);
 // Returns false if the packet is something else. `name` borrows from it.
 bool broker_forwarded_account_decode(struct rt_bytes packet, struct rt_bytes *name);

@@ -33,13 +33,14 @@ static void keep_alive_fire(struct rt_timer *timer) {
         return close_silent(conn);
     conn->awaits_data = true;
     if (conn->state == CONN_READY) ping(conn);
-    // Other consumers of the role may have freed memory, which wakes no subscription.
+    // Resumes blocked consumers: other consumers of the role may have freed memory, which wakes no
+    // subscription.
     if (broker_principal_was_blocked(&conn->principal)) conn_consumers_ready(conn);
     rt_timer_after(timer, conn->server->keep_alive_ms * RT_NS_PER_MS);
 }
 
-// The client's PINGs get no answer while the connection is not read. Without another sign of life
-// the client would connect again, and send all its pending messages a second time. Other
+// PINGs Geminga's own client while its connection is not read. Its PINGs get no answer then, and
+// without another sign of life it would reconnect and send all its pending messages again. Other
 // client libraries get only the PINGs that Pulsar would send.
 static void paused_ping_fire(struct rt_timer *timer) {
     struct broker_conn *conn = rt_container_of(timer, struct broker_conn, paused_ping);

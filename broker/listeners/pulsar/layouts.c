@@ -7,7 +7,8 @@
 #include "broker/service/resolve.h"
 
 enum { LAYOUTS_MAX = 20000 };
-// What a session is charged beside its name, and the most that a segment encodes beside its name.
+// The memory charged for a session, and the largest encoded size of a segment, both without the
+// topic's name.
 enum { SESSION_BYTES = 1024, SEGMENT_BYTES = 56 };
 
 struct conn_layout {
@@ -69,8 +70,8 @@ static struct proto_pulsar_layout layout_build(const struct conn_layout *self,
     return (struct proto_pulsar_layout){.segments = segments, .segment_count = count};
 }
 
-// Returns false if an error was sent, because the client would close its connection for a frame of
-// this size.
+// Sends the layout. Sends an error and returns false if it is too large, because the client would
+// close its connection at such a frame.
 static bool layout_send(const struct conn_layout *self) {
     const struct rt_bytes full = self->name.full;
     const struct rt_bytes path = rt_bytes_skip(full, strlen("persistent://"));

@@ -131,8 +131,8 @@ static void send_receipt(const struct conn_producer *producer,
     broker_conn_send(producer->conn, &answer);
 }
 
-// The library for C++, and with it those for Python and Node.js, fails a single message only at a
-// ChecksumError. At any other error it connects anew and sends the message again, for ever
+// The C++ library, and with it those for Python and Node.js, fails a single message only at a
+// ChecksumError. At any other error it reconnects and sends the message again, for ever
 // (docs/protocols/pulsar-wire-behaviour.md, 7.2).
 static enum proto_pulsar_server_error send_error_of(const struct broker_conn *conn,
                                                     enum broker_reason reason) {
@@ -201,10 +201,10 @@ rt_err on_send(struct broker_conn *conn, const struct proto_pulsar_send *send,
 
 // THE OTHER EVENTS
 
-// Until its first receipt, the C++ client numbers its next message by this answer also when it
-// reconnects. It would use the ids of its pending messages again, and deduplication would drop the
-// new ones. So it is told an id beyond them, if no application can resume by it: the broker has
-// chosen the producer's name.
+// Until its first receipt, the C++ client numbers its next message by this reply, even when it
+// reconnects. It would reuse the ids of its pending messages, and deduplication would drop the new
+// ones. So it is told an id beyond them, but only if the broker has chosen the producer's name, so
+// that no application can resume from that id.
 static int64_t last_sequence_of(const struct conn_producer *producer, int64_t stored) {
     const int64_t pending_max = UINT32_MAX;
     return producer->may_renumber && stored < INT64_MAX / 2 ? stored + pending_max : stored;

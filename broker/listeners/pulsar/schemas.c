@@ -104,8 +104,9 @@ struct call_command {
     uint64_t request;
 };
 
-// Too much unsent output would close the connection, and all its calls would come again. Only bulk
-// calls are refused for that: they are reads, whereas a refusal ends a stream.
+// Whether the output can take a reply of this size. Too much unsent output would close the
+// connection, and all its calls would be repeated. Only bulk calls are refused for that: they are
+// reads, whereas a refusal ends a stream.
 static bool has_room_for(const struct broker_conn *conn, size_t size) {
     const size_t queued = rt_conn_queued_bytes(&conn->stream);
     return queued < BROKER_CLIENT_OUTPUT_MAX - BROKER_REMOTE_BULK_BYTES_MAX - (1 << 20) ||
@@ -135,7 +136,7 @@ static void on_called(struct broker_remote_call *call, const struct broker_refus
     rt_free(self);
 }
 
-// The connection is read on meanwhile, because a call may wait for a later one.
+// The connection keeps being read during the call, because a call may wait for a later one.
 static void call_serve(struct broker_conn *conn, uint64_t request,
                        const struct broker_remote_call *call) {
     static const struct broker_refusal denied = {BROKER_REASON_NOT_AUTHORIZED,

@@ -17,8 +17,8 @@ struct send_latency {
 void send_latency_init(struct send_latency *latency, struct rt_loop *loop);
 void send_latency_fini(struct send_latency *latency);
 
-// Each measures one of SEND_LATENCY_SHARE publishes. The clock would be a notable part of the work
-// for a small message.
+// Each histogram measures one in SEND_LATENCY_SHARE publishes, since reading the clock would be a
+// notable part of the work for a small message.
 enum { SEND_LATENCY_SHARE = 8 };
 // Called when a SEND was handed to its topic. Returns whether to measure its receipt as well.
 bool send_latency_received(struct send_latency *latency);

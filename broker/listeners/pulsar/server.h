@@ -15,7 +15,7 @@ struct broker_server;
 enum { BROKER_CLIENT_OUTPUT_MAX = 80 << 20 };
 size_t broker_client_frame_size_max(const struct broker_config *config);  // without the length
 
-// is_shard: connections come from a front (broker/listeners/pulsar/front), which forwards the
+// is_shard: connections come from a gateway (broker/listeners/pulsar/front), which forwards the
 // clients' identities, and counts the connections.
 struct broker_server *broker_server_new(const struct broker_listener *listener,
                                         struct broker_service *service, bool is_shard);
@@ -24,8 +24,8 @@ rt_err broker_server_listen(struct broker_server *server, const struct broker_po
                             struct rt_why *why);
 // `index` counts the ports in the order in which they were opened.
 uint16_t broker_server_port(const struct broker_server *server, size_t index);
-// Opens a port for clients on the broker's first loop, for a server or a front. With `spreads` its
-// connections are accepted on all loops.
+// Opens a port for clients on the broker's first loop, for a server or a gateway. With `spreads`
+// its connections are accepted on all loops.
 rt_err broker_client_port_open(const struct broker_listener *listener,
                                const struct broker_port_plan *plan, struct rt_listener *port,
                                const struct rt_listener_events *events, bool spreads,

@@ -20,7 +20,8 @@ static bool has_room(const struct topic_job *job) {
            (job->selection.count <= SMALL_NAMES || rt_budget_admits(budget, 1));
 }
 
-// A list can neither show nor leave out a topic while the client's rules are damaged.
+// Whether the client's rules are known. While they are damaged, a list can neither show nor leave
+// out a topic.
 static bool knows_rules(const struct topic_job *job) {
     const struct broker_access access = {.action = BROKER_LOOKUP,
                                          .space = job->selection.now.snapshot->space};

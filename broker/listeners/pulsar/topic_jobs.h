@@ -1,5 +1,5 @@
-// Runs the selections of topic lists a fraction of a millisecond in each turn. Groups, which are
-// namespaces, take turns, and so do the jobs of a group. Private to broker/listeners/pulsar.
+// Runs the selections of topic lists for a fraction of a millisecond in each turn. Groups, which
+// are namespaces, take turns, and so do the jobs of a group. Private to broker/listeners/pulsar.
 #ifndef GEMINGA_BROKER_LISTENERS_PULSAR_TOPIC_JOBS_H
 #define GEMINGA_BROKER_LISTENERS_PULSAR_TOPIC_JOBS_H
 
@@ -9,9 +9,9 @@
 struct topic_job {
     struct topic_selection selection;
     struct broker_conn *conn;
-    // Called when the selection is complete and the connection has room for the answer. Also called
-    // if the first selection is costly (`is_complete` false). A job is stopped when its connection
-    // closes.
+    // Called when the selection is complete and the connection's output can take the reply. Also
+    // called if the first selection is costly (`is_complete` false). A job is stopped when its
+    // connection closes.
     void (*done)(struct topic_job *job, bool is_complete);
     struct rt_fair_queue_member turn;  // without a group: it does not run
 };

@@ -113,7 +113,7 @@ static void on_selected(struct topic_job *job, bool is_complete) {
     watch_update(watch);
 }
 
-// A longer hash than ours cannot be equal to it.
+// A hash longer than HASH_SIZE is not kept, since it cannot match the broker's.
 static void watch_request(struct conn_watch *watch,
                           const struct proto_pulsar_watch_topics *request) {
     watch->request = request->request_id;

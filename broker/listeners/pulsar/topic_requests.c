@@ -47,7 +47,7 @@ static void answer(struct topics_request *self) {
     rt_arena_fini(&arena);
 }
 
-// The client applies a pattern itself that is too costly here.
+// If the pattern is too costly here, the client gets all names and applies it itself.
 static void on_selected(struct topic_job *job, bool is_complete) {
     struct topics_request *self = rt_container_of(job, struct topics_request, job);
     if (is_complete) {

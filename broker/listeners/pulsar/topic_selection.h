@@ -24,7 +24,8 @@ struct topic_selection {
 
 void topic_selection_begin(struct topic_selection *selection,
                            struct broker_topic_snapshot *snapshot);
-// Goes on for about `*work` steps of a few nanoseconds, and subtracts them. True: it is complete.
+// Continues for about `*work` steps of a few nanoseconds, and subtracts them. Returns true when the
+// selection is complete.
 bool topic_selection_continue(struct topic_selection *selection, int64_t *work);
 // Whether the pattern has taken far more steps than any that people write.
 bool topic_selection_is_costly(const struct topic_selection *selection);
@@ -32,7 +33,7 @@ bool topic_selection_is_costly(const struct topic_selection *selection);
 // Results of a complete selection. The names are borrowed from the snapshots.
 struct broker_topic_names topic_selection_names(const struct topic_selection *selection,
                                                 struct rt_arena *arena);
-// The chosen names that the snapshot before did not have, and the names that only it had.
+// The chosen names that the previous snapshot did not have, and the names that only it had.
 struct broker_topic_names topic_selection_added(const struct topic_selection *selection,
                                                 struct rt_arena *arena);
 struct broker_topic_names topic_selection_gone(const struct topic_selection *selection,

@@ -85,7 +85,8 @@ static struct txn_command *command_new(struct broker_conn *conn, enum proto_puls
 
 // COORDINATORS
 
-// Pulsar's Go client looks a coordinator up again only when it has lost the connection.
+// Whether to close the connection: Pulsar's Go client looks a coordinator up again only when it has
+// lost its connection.
 static bool must_reconnect(const struct txn_command *self, const struct broker_refusal *refusal) {
     return refusal->reason == BROKER_REASON_NO_COORDINATOR &&
            self->txn.action != SERVICE_TXN_CONNECT && self->conn->uses_coordinator &&

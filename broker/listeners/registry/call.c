@@ -144,7 +144,7 @@ static void on_written(struct registry_wait *wait, rt_err err) {
 
 // THE LIFE OF A CALL
 
-// What a damaged record says is not known, so nothing may be called absent or be decided.
+// A damaged record's content is unknown, so nothing may then be reported as absent or be decided.
 static void on_ready(struct registry_wait *wait, rt_err err) {
     struct registry_call *call = rt_container_of(wait, struct registry_call, wait);
     void *damaged = json_object_iter(call->model->damaged);
@@ -238,7 +238,7 @@ const char *registry_query(struct registry_call *call, const char *name) {
     return rt_http_query_value(call->query, name, &call->arena);
 }
 
-// Confluent's client for Python sends "True".
+// Returns whether a flag of the query is true. Confluent's client for Python sends "True".
 bool registry_asks(struct registry_call *call, const char *flag) {
     const char *value = registry_query(call, flag);
     return value &&

@@ -10,7 +10,7 @@
 
 enum { HEADER_SIZE = 5, HEADER_LETTERS = 8, TEXT_BYTES_MAX = 1 << 20, ANSWER_BYTES_MAX = 8 << 20 };
 
-// The members of a message for its value, and for its key.
+// The names of a message's JSON members: one set for its value, and one for its key.
 static const struct part {
     const char *bytes, *size, *id, *type, *decoded, *fault, *unknown_id;
 } parts[] = {
@@ -20,7 +20,8 @@ static const struct part {
 };
 enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
 
-// Returns 0 if the part is in another format, as with a schema of Pulsar.
+// Returns the schema id of a value or key, or 0 if it is in another format, as with a Pulsar
+// schema.
 static json_int_t id_of(const json_t *message, const struct part *part) {
     const json_t *text = json_object_get(message, part->bytes);
     struct rt_buf header = {0};
@@ -73,7 +74,7 @@ static json_t *reals_shorten(struct rt_buf *text) {
     return result;
 }
 
-// Returns why it is not decoded, or NULL.
+// Decodes a message's value or key. Returns NULL, or why it is not decoded.
 static const char *part_decode(struct registry_call *call, json_t *message,
                                const struct part *part) {
     const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY;

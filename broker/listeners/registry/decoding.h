@@ -7,8 +7,8 @@
 
 #include "broker/service/operator_call.h"
 
-// The server's door. The body is the list of messages, and the answer a copy with the members that
-// README.md names; NULL: no message is in that format.
+// The server's handler for operator calls. The body is the list of messages. The reply is a copy
+// with the members that README.md names, or NULL if no message is in the registry's format.
 void registry_decoding_run(struct broker_operator_door *door, struct broker_operator_call *passed);
 
 #endif

@@ -12,8 +12,8 @@ static bool refers_to(const json_t *schema, const char *subject, json_int_t numb
     return false;
 }
 
-// Returns the ids of the schemas that reference a version of the call's subject. `number` 0: any
-// version, from other subjects.
+// Returns the ids of the schemas that reference a version of the call's subject. If `number` is 0,
+// references from other subjects to any version count.
 static json_t *referrers_of(const struct registry_call *call, json_int_t number,
                             bool counts_deleted) {
     json_t *ids = json_array(), *record, *version;
@@ -37,7 +37,8 @@ void registry_get_referrers(struct registry_call *call) {
     if (version) registry_answer(call, referrers_of(call, registry_int(version, "version"), false));
 }
 
-// Records may still have the id of a soft-deleted schema, and their readers need its references.
+// A permanent deletion also counts references from soft-deleted schemas: records may still have
+// such an id, and their readers need its references.
 static bool may_delete(struct registry_call *call, json_int_t number, bool is_permanent) {
     json_t *ids = referrers_of(call, number, is_permanent);
     const json_int_t id = json_integer_value(json_array_get(ids, 0));

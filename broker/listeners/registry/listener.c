@@ -1,4 +1,4 @@
-// The listener's row, with its keys of broker.conf.
+// The registry's entry in the table of listeners, with its keys of broker.conf.
 #include "broker/listeners/registry/listener.h"
 
 #include "broker/config/config.h"

@@ -40,7 +40,7 @@ static json_t *guid_make(const json_t *record, const struct registry_schema *sch
     return guid;
 }
 
-// The digests of a meaning are a list of these, and of the details.
+// The indexes in a meaning's list of digests. The details come last.
 enum { PART_CORE, PART_REFERENCES, PART_DETAILS };
 
 static json_t *meaning_make(const json_t *record, const struct registry_schema *schema) {
@@ -114,7 +114,8 @@ static void misreading_describe(struct registry_call *call, const struct registr
     rt_buf_fini(&text);
 }
 
-// What only another release can parse is no spelling of a valid candidate, so it matches nothing.
+// A stored schema that only another release can parse matches nothing, since it is no spelling of a
+// valid candidate.
 static void stored_describe(struct registry_call *call) {
     struct registry_schema stored;
     const rt_err err = registry_sources_load(call->answer, &stored, &call->why);
@@ -203,7 +204,8 @@ static const json_t *core_of(const struct registry_call *call, const json_t *ver
     return json_array_get(json_array_get(meaning_of(call, version), 0), PART_CORE);
 }
 
-// Whether Java's client also prints a version with other values than `found` as the candidate.
+// Whether the candidate is also what Java's client prints for a version with other values than
+// `found`.
 static bool is_ambiguous(const struct registry_call *call, bool counts_deleted,
                          const json_t *found) {
     json_t *version;

@@ -13,15 +13,16 @@ static inline json_t *registry_candidate_of(const struct registry_call *call) {
     return json_array_get(json_array_get(call->sources, json_array_size(call->sources) - 1), 1);
 }
 
-// For a worker that has loaded the candidate: sets its "guid" and "digest", and the call's meaning.
+// Called on a worker that has loaded the candidate. Sets its "guid" and "digest", and the call's
+// meaning.
 void registry_candidate_identify(struct registry_call *call);
 
 struct registry_search {
     bool counts_deleted;
     bool is_lookup;  // the candidate may lack details of the meaning
 };
-// Returns true if `version` is set: to the latest one that matches best, or to NULL. Otherwise the
-// step has ended, and `again` is the next one, which repeats this call. Uses `answer` and
+// Returns true after setting `version` to the latest version that matches best, or to NULL.
+// Otherwise the step has ended, and the next one, `again`, must repeat this call. Uses `answer` and
 // `pending`.
 bool registry_version_match(struct registry_call *call, struct registry_search search,
                             registry_step *again, const json_t **version);

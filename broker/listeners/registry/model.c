@@ -125,7 +125,7 @@ static json_int_t order_of(const json_t *version) {
     return (registry_int(version, "version") << 31) + INT32_MAX - registry_int(version, "id");
 }
 
-// Returns the place that the version has, or would have.
+// Returns the index that the version has, or would have.
 static size_t version_place(const json_t *versions, const json_t *version) {
     size_t low = 0, high = json_array_size(versions);
     while (low < high) {
@@ -254,7 +254,8 @@ struct gathering {
 };
 
 static rt_err sources_gather(struct gathering *self, const char *name, json_t *schema) {
-    // Avro's types have their own names, so one schema must not be parsed under two.
+    // Avro's types have their own names, so one schema must not be parsed under two reference
+    // names.
     const bool is_avro = registry_has_text(schema, "type", registry_avro.name);
     json_t *key = json_sprintf("%s%s", rt_json_text_of(schema, "guid"), is_avro ? "" : name);
     const bool is_new = !json_object_get(self->seen, json_string_value(key));
@@ -289,8 +290,9 @@ json_t *registry_sources_of(const struct registry_model *model, json_t *schema,
 
 // IDS
 
-// A cluster that has lost its latest ids, or whose list of clusters differs from that of another,
-// cannot know which are taken. A drawn id is one of them only by a chance of about one in 10^9.
+// Draws the id unless the cluster is alone. A cluster that has lost its latest ids, or whose list
+// of clusters differs from another's, cannot know which are taken. A drawn id collides only with a
+// chance of about one in 10^9.
 json_int_t registry_id_choose(const struct registry_model *model, const char *guid,
                               struct broker_cluster_place place) {
     uint8_t digest[RT_SHA256_SIZE];

@@ -57,7 +57,8 @@ json_t *registry_schema_by_digest(const struct registry_model *model, const char
 // The schema that a version or a reference names by its id and guid.
 json_t *registry_schema_of(const struct registry_model *model, const json_t *user);
 json_t *registry_uses_of(const struct registry_model *model, json_int_t id);  // versions by key
-// `number` -1: the latest. Of two versions with one number, from two regions, the lower id counts.
+// If `number` is -1, returns the latest. Of two versions with one number, from two regions, the
+// lower id counts.
 json_t *registry_version_find(const struct registry_model *model, const char *subject,
                               json_int_t number, bool counts_deleted);
 // `kind` is "config" or "mode". The subject "" stands for the whole registry.
@@ -68,8 +69,9 @@ const char *registry_mode_in_force(const struct registry_model *model, const cha
 bool registry_level_is_valid(const char *level);
 bool registry_mode_is_valid(const char *mode);
 
-// Returns a new list of the schema records that `schema` needs, each as [name, record] and behind
-// the records that it references, with `schema` last. NULL: one is missing, or they are too many.
+// Returns a new list of the schema records that `schema` needs, each as [name, record] and after
+// the records that it references, with `schema` last. Returns NULL if one is missing, or they are
+// too many.
 json_t *registry_sources_of(const struct registry_model *model, json_t *schema, struct rt_why *why);
 // Returns an id that no schema has. It is the next one in a cluster that is alone. Otherwise it is
 // drawn from the guid, among the ids that no other cluster of the namespace takes.

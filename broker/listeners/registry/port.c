@@ -22,7 +22,8 @@ struct request {
 
 // ANSWERS
 
-// As in the admin API: a change that was or may have been made. Denials are written by the check.
+// Audits a change that was or may have been made, as the admin API does. Denials are written by the
+// permission check.
 static void request_audit(const struct request *request, int status) {
     if (!request->is_permitted || request->route->right == BROKER_OP_DESCRIBE ||
         (status >= 300 && status < 500))

@@ -50,7 +50,8 @@ static bool has_descriptor(const json_t *schema) {
     return registry_protobuf_is_serialized(rt_bytes_of(rt_json_text_of(schema, "schema")));
 }
 
-// Sets `pending` to the form that a Protobuf schema was not registered in.
+// Sets `pending` to the other form of a Protobuf schema: the descriptor if it was registered as
+// text, and vice versa.
 static void form_convert(struct registry_call *call) {
     struct rt_buf text = {0};
     call->err = registry_sources_load(call->sources, &call->schema, &call->why);
@@ -94,7 +95,8 @@ void registry_version_answer(struct registry_call *call, const json_t *version) 
     schema_answer(call, version, version);
 }
 
-// A schema that no version has any more is kept only so that its id is not used again.
+// Finds a schema that some version uses. An unused one is kept only so that its id is not used
+// again.
 static json_t *used_schema_find(struct registry_call *call) {
     int64_t id = 0;
     if (!proto_decimal_read(rt_bytes_of(call->item), &id) || !registry_uses_of(call->model, id))
@@ -108,7 +110,8 @@ static json_t *used_schema_get(struct registry_call *call) {
     return schema;
 }
 
-// A record from another region may arrive before its schema, and consumers give up at a 404.
+// Waits a while for an unknown drawn id: a record from another region may arrive before its schema,
+// and consumers give up at a 404.
 static void by_id_answer(struct registry_call *call) {
     int64_t id = 0;
     if (!used_schema_find(call) && proto_decimal_read(rt_bytes_of(call->item), &id) &&

@@ -161,7 +161,7 @@ static void earlier_compare(struct registry_call *call) {
     call->err = err;
 }
 
-// `only` NULL: the versions that the level asks for.
+// If `only` is NULL, compares with the versions that the compatibility level asks for.
 static void comparisons_plan(struct registry_call *call, json_t *only) {
     const char *level = registry_level_in_force(call->model, call->subject);
     const json_t *latest = registry_version_find(call->model, call->subject, -1, false);

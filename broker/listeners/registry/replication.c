@@ -60,7 +60,7 @@ static void worker_read(struct broker_definition_worker *worker) {
 
 // APPLYING
 
-// RT_EEXIST: the id has another schema here.
+// Fails with RT_EEXIST if the id has another schema here, and with RT_ENOTFOUND if it has none yet.
 static rt_err named_schema_check(const struct registry_model *model, const json_t *user) {
     if (registry_schema_of(model, user)) return RT_OK;
     return registry_schema_by_id(model, registry_int(user, "id")) ? RT_EEXIST : RT_ENOTFOUND;

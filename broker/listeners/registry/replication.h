@@ -1,4 +1,5 @@
-// The records of a registry as definitions that travel to the other clusters of its namespace.
+// The records of a registry as definitions that are replicated to the other clusters of its
+// namespace.
 #ifndef GEMINGA_BROKER_LISTENERS_REGISTRY_REPLICATION_H
 #define GEMINGA_BROKER_LISTENERS_REGISTRY_REPLICATION_H
 

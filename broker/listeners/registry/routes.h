@@ -6,8 +6,8 @@
 
 struct registry_route {
     const char *method, *pattern;
-    // As a Kafka client would need it: BROKER_OP_DESCRIBE on any topic of the namespace; the others
-    // on the subject's topic. Operations other than BROKER_OP_DESCRIBE may write.
+    // The operation that a Kafka client would need: BROKER_OP_DESCRIBE on any topic of the
+    // namespace, or another one on the subject's topic. Routes with another one may write.
     enum broker_operation right;
     registry_step *run;
     enum registry_need need;

@@ -29,7 +29,7 @@ static void setting_delete(struct registry_call *call, const char *kind, json_t 
     registry_commit(call, json_pack("{s:n}", registry_key_of(record).text), answer);
 }
 
-// A word of the body in capitals.
+// Returns a member of the body in upper case.
 static const char *word_read(struct registry_call *call, const char *member) {
     char *word = rt_arena_print(&call->arena, "%.40s", rt_json_text_of(call->body, member));
     for (char *at = word; *at; at++) {

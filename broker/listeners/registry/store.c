@@ -112,10 +112,11 @@ void registry_store_write(struct registry_wait *wait, json_t *changes) {
         edits[count++] = edit_of(self, key, record, exists, BROKER_FOLDER_ANY_VERSION);
     }
     json_decref(changes);
-    // The token shows whether a write was made whose answer got lost.
+    // The token shows whether a write whose reply got lost was made.
     self->token = (json_int_t)(rt_random_u64(rt_loop_random(self->all->service->loop)) >> 12) + 1;
     json_t *head = json_pack("{s:i, s:I}", "format", REGISTRY_RECORD_FORMAT, "token", self->token);
-    // The other registry may have given ids that it no longer lists, or may still give some.
+    // Marks an import for good: the other registry may have given out ids that it no longer lists,
+    // or may still give some.
     if (self->has_imported || strcmp(registry_mode_in_force(&self->model, ""), "IMPORT") == 0)
         json_object_set_new(head, "imported", json_true());
     edits[count++] = edit_of(self, HEAD_KEY, head, self->base_version >= 0, self->base_version);
@@ -130,7 +131,7 @@ void registry_store_write(struct registry_wait *wait, json_t *changes) {
 
 // FOLLOWING
 
-// A head that cannot be read may have told of an import.
+// A head that cannot be read counts as imported, since it may have recorded an import.
 static void head_read(struct registry_store *self, const struct broker_folder_record *record) {
     json_t *head = NULL;
     self->head_version = record->exists ? record->version : -1;

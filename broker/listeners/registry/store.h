@@ -22,7 +22,7 @@ struct registry_store {
     bool is_loaded;  // the model has been complete once
     // Valid during a turn. A registry that has imported another one is not alone.
     struct broker_cluster_place place;
-    // Told of each changed record once the store is loaded. May be NULL.
+    // Called for each changed record once the store is loaded. May be NULL.
     void (*changed)(void *observer, const char *key);
     void *observer;
 
@@ -46,13 +46,14 @@ struct registry_store {
 };
 
 bool registry_space_is_valid(const char *space);
-// `space` is a valid "tenant/namespace". A store with records stays open until the end of all.
+// `space` is a valid "tenant/namespace". A store with records stays open until all stores are
+// closed.
 struct registry_store *registry_store_hold(struct registry_stores *all, const char *space);
 void registry_store_release(struct registry_store *store);
 void registry_stores_close(struct registry_stores *all);  // each was released
 
 struct registry_wait {  // zeroed at first, but for the functions
-    // For a turn RT_ENOTFOUND says that the namespace does not exist.
+    // After registry_store_take_turn, RT_ENOTFOUND means that the namespace does not exist.
     void (*ready)(struct registry_wait *wait, rt_err err);
     void (*written)(struct registry_wait *wait, rt_err err);  // after an error nothing was written
     struct registry_store *store;  // private from here; NULL: it does not wait
@@ -62,10 +63,10 @@ struct registry_wait {  // zeroed at first, but for the functions
 // Calls `ready` when the model has every change that was made before. It waits while the metadata
 // service is away.
 void registry_store_sync(struct registry_store *store, struct registry_wait *wait);
-// The same for a writer, which then has the turn until it leaves.
+// Like registry_store_sync for a writer, which then has the turn until it leaves.
 void registry_store_take_turn(struct registry_store *store, struct registry_wait *wait);
-// Takes `changes`: by key a new record, or null. All are made or none. If another broker was first,
-// `ready` is called again instead of `written`.
+// Takes over `changes`, which maps each key to a new record or null. All are made or none. If
+// another broker wrote first, `ready` is called again instead of `written`.
 void registry_store_write(struct registry_wait *wait, json_t *changes);
 // Nothing is called any more; a write may still be made. Harmless if it does not wait.
 void registry_store_leave(struct registry_wait *wait);

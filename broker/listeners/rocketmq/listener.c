@@ -1,4 +1,5 @@
-// The listener's row: its keys of broker.conf, metrics, requests and ports, and its start and stop.
+// RocketMQ's entry in the table of listeners: its keys of broker.conf, metrics, requests and ports,
+// and its start and stop.
 #include "broker/listeners/rocketmq/listener.h"
 
 #include "broker/listeners/rocketmq/clients/members.h"
@@ -41,7 +42,7 @@ static const struct broker_statistic statistics[ROCKETMQ_STATISTICS] = {
                                               "Logins of RocketMQ's clients that were refused."},
 };
 
-// It is searched in this order.
+// The table is searched in this order.
 static const struct rocketmq_handler handlers[] = {
     {.code = PROTO_ROCKETMQ_SEND, .handle = rocketmq_send_handle},
     {.code = PROTO_ROCKETMQ_SEND_SHORT, .handle = rocketmq_send_handle},

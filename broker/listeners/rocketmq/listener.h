@@ -1,4 +1,4 @@
-// RocketMQ's listener as a row of the broker's table.
+// RocketMQ's entry in the table of listeners.
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_LISTENER_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_LISTENER_H
 

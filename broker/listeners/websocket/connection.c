@@ -139,7 +139,8 @@ static bool memory_charge(struct websocket_connection *conn) {
     size_t holds = conn->parser.message.capacity + conn->held.capacity;
     struct rt_budget *share = rt_flight_budget(conn->loop, conn->account);
     size_t more = holds > conn->charge.bytes ? holds - conn->charge.bytes : 0;
-    // A socket is closed only as the last resort: its tenant's other connections wait earlier.
+    // A socket is closed only as the last resort: its tenant's other connections are made to wait
+    // before that.
     if (more && holds > 2 * (size_t)KEPT_BYTES_MAX && !rt_budget_admits(share, more) &&
         !rt_budget_admits(rt_flight_budget(conn->loop, NULL), more))
         return false;

@@ -13,7 +13,7 @@
 #include "runtime/machine.h"
 #include "runtime/text/base64.h"
 
-// Messages that the client cannot take yet wait in the memory of this broker. So few are
+// Messages that the client cannot take yet wait in this broker's memory, so only a few are
 // prefetched, whatever receiverQueueSize is.
 enum { QUEUE_MAX = 1000, PREFETCH_MAX = 50, TOPICS_MAX = 1000, ACK_TIMEOUT_MIN_MS = 1000 };
 
@@ -23,7 +23,7 @@ enum { QUEUE_MAX = 1000, PREFETCH_MAX = 50, TOPICS_MAX = 1000, ACK_TIMEOUT_MIN_M
 // 12 MB a second; they must not stop, since they free what was prefetched.
 enum { QUEUE_BYTES = 1 << 20, SMALL_BYTES = 64 << 10, TURN_MS = 5, SHORT_NS_PER_BYTE = 80 };
 
-// A broker that does not answer a request to unsubscribe must not hold up the end of this one.
+// A broker that does not answer a request to unsubscribe must not hold up this broker's shutdown.
 enum { UNSUBSCRIBE_MS = 5000 };
 
 // A larger payload is sent in fragments, between which other tenants get their turns. The size is a
@@ -102,8 +102,8 @@ static bool delivery_waits(struct consumer *self) {
     return true;
 }
 
-// A subscription keeps the message for other consumers. A reader would never know that it has
-// missed one, so it is closed, and may go on behind the id.
+// Skips a message that is too large. A subscription keeps it for other consumers. A reader would
+// never know that it has missed one, so it is closed, and may resume after the id.
 static void too_large_leave(struct consumer *self, const struct broker_message *message) {
     struct rt_buf reason = {0};
     if (!self->has_left_out)
@@ -296,7 +296,7 @@ static void unsubscribe(struct consumer *self) {
     broker_subscriber_unsubscribe(self->subscriber, &self->unsubscribe);
 }
 
-// Pulsar fails with an internal error unless the id is Base64.
+// As in Pulsar, an id that is not Base64 causes an internal error.
 static void id_refuse(struct consumer *self, const struct websocket_command *command) {
     if (command->has_base64) return websocket_session_fail(&self->session, WEBSOCKET_BAD_JSON);
     websocket_connection_close(&self->session.conn, WEBSOCKET_SERVER_ERROR,
@@ -360,7 +360,8 @@ static void consumer_close(struct websocket_session *session) {
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
         return rt_timer_after(&self->timeout, UNSUBSCRIBE_MS * RT_NS_PER_MS);
-    // A message that was only prefetched has killed no client.
+    // Closes as lost only with delivered messages: one that was only prefetched cannot have killed
+    // the client.
     if (self->delivered && websocket_connection_is_lost(&session->conn))
         return broker_subscriber_close_lost(self->subscriber, &session->closed);
     broker_subscriber_close(self->subscriber, &session->closed);

@@ -7,7 +7,7 @@
 
 // A message id is Base64 of an encoded MessageIdData.
 void websocket_id_print(const struct broker_message_id *id, struct rt_buf *out);
-// RT_EINVAL: malformed. `source` is 0.
+// Fails with RT_EINVAL if the text is malformed. The id's `source` is 0.
 rt_err websocket_id_parse(const char *text, struct broker_message_id *id);
 
 // What a producer's WebSocket sends. Everything is in the arena.
@@ -20,12 +20,12 @@ struct websocket_publish {
 // even then, if the text is JSON.
 int websocket_publish_parse(struct rt_bytes text, struct rt_arena *arena,
                             struct websocket_publish *publish, struct rt_why *why);
-// The answer to it. `id` is NULL after an error.
+// Prints the reply to a publish. `id` is NULL after an error.
 void websocket_receipt_print(const struct broker_message_id *id, int error, const char *why,
                              const char *context, struct rt_buf *out);
 
 void websocket_message_print(const struct broker_message *message, struct rt_buf *out);
-// The parts of that text in front of the payload's Base64, and behind it.
+// These print the parts of a message's text before and after the payload's Base64.
 void websocket_message_print_head(const struct broker_message *message, struct rt_buf *out);
 void websocket_message_print_tail(const struct broker_message *message, struct rt_buf *out);
 
@@ -45,7 +45,7 @@ struct websocket_command {
     bool has_base64;  // there is a messageId that is Base64, whatever it stands for
     int64_t permits;
 };
-// RT_EINVAL: it is not a JSON object, or a member has the wrong type.
+// Fails with RT_EINVAL if the text is not a JSON object, or a member has the wrong type.
 rt_err websocket_command_parse(struct rt_bytes text, struct websocket_command *command);
 
 #endif

@@ -46,7 +46,7 @@ static void reply(struct producer *self, const struct broker_message_id *id, int
         websocket_connection_pause(&self->session.conn);
 }
 
-// Continues with the input, unless a message still waits for room.
+// Continues with the input, unless a message still waits for capacity.
 static void continue_reading(struct producer *self) {
     struct websocket_connection *conn = &self->session.conn;
     if (self->session.phase != WEBSOCKET_OPEN || self->waiting.size || self->lacks_memory) return;
@@ -104,7 +104,8 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes message) 
               parsed.context);
     }
     rt_arena_fini(&arena);
-    // Waiting for the tenant's memory instead could be waiting for the buffers of paused sockets.
+    // Pauses only while its own replies are pending. Waiting for the tenant's memory instead could
+    // mean waiting for the buffers of paused sockets.
     if (!self->unanswered || !rt_budget_is_scarce(budget_of(self))) return;
     self->lacks_memory = true;
     websocket_connection_pause(conn);

@@ -59,8 +59,8 @@ struct websocket_session {
     struct rt_task closed;
 };
 
-// The writer or subscriber was opened, or has failed. Answers the request. Returns whether the
-// WebSocket is open now.
+// Called when the writer or subscriber was opened, or has failed. Answers the request. Returns
+// whether the WebSocket is open now.
 bool websocket_session_opened(struct websocket_session *session,
                               const struct broker_handle_result *result);
 // For events.closed of the connection.

@@ -112,7 +112,8 @@ void websocket_session_ended(struct websocket_session *session,
     websocket_connection_close(&session->conn, WEBSOCKET_SERVER_ERROR, why_of(result));
 }
 
-// As Pulsar's proxy, which answers 500 to the refusals that it does not know, though.
+// Returns the HTTP status as Pulsar's proxy does, except that the proxy answers 500 to refusals
+// that it does not know.
 static int status_of(const struct websocket_session *session, enum broker_handle_status status) {
     switch (status) {
     case BROKER_HANDLE_INVALID: return 400;
@@ -177,7 +178,7 @@ static struct websocket_role *principal_enter(struct broker_websockets *sockets,
     return role;
 }
 
-// That of the topic's tenant. A socket with several topics has that of its role.
+// Returns the account of the topic's tenant. A socket with several topics has that of its role.
 static struct rt_account *account_get(struct rt_loop *loop, const char *topic, const char *role) {
     struct broker_name name;
     if (!topic || broker_name_parse(rt_bytes_of(topic), &name))

@@ -85,7 +85,8 @@ bool broker_chunks_is_headless(const struct broker_chunks *chunks, uint64_t numb
     return broker_ordinal_set_has(&chunks->headless, number);
 }
 
-// Any copy of the last chunk may be the survivor.
+// Keeps all chunks of a message if its last chunk is kept. Any copy of the last chunk may be the
+// survivor.
 static void fate_share(const struct broker_chunked *item, struct broker_ordinal_set *kept) {
     const uint64_t *numbers = (const uint64_t *)(const void *)item->numbers.data;
     size_t count = item->numbers.size / sizeof(*numbers);

@@ -5,7 +5,7 @@
 #include "broker/storage/log/pages/rows.h"
 #include "broker/topic/log_rules.h"
 
-// A run writes everything again, so it waits until a limit is exceeded by this fraction.
+// A run rewrites everything, so it waits until a limit is exceeded by 1/SLACK_DIVISOR.
 enum { SLACK_DIVISOR = 4 };
 enum { NEEDED_TOMBSTONE_MS = 60000 };  // between runs that only other clusters make futile
 
@@ -18,7 +18,7 @@ static int64_t now_ms_of(const struct broker_topic *topic) {
     return (int64_t)broker_stats_now_ms(topic->topics);
 }
 
-// A time of 0 is none, and so is a negative age.
+// Returns false for a time of 0 or a negative age, which both mean none.
 static bool is_older(const struct broker_topic *topic, int64_t time_ms, int64_t age_ms) {
     return time_ms > 0 && age_ms >= 0 && now_ms_of(topic) - time_ms >= age_ms;
 }

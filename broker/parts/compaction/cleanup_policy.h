@@ -11,8 +11,8 @@ enum { BROKER_CLEANUP_NUMBERS = 6 };
 
 bool broker_cleanup_is_on(const struct broker_topic *topic);
 bool broker_cleanup_is_due(const struct broker_compaction *compaction);
-// Sets the rules of a run, and what its stream reads of the log. RT_ENOTFOUND: it has nothing to
-// do. RT_EAGAIN: the offsets of the topic are not known yet.
+// Sets the rules of a run, and what its stream reads of the log. Fails with RT_ENOTFOUND if the run
+// has nothing to do, and with RT_EAGAIN if the offsets of the topic are not known yet.
 rt_err broker_cleanup_plan(const struct broker_compaction *compaction,
                            struct broker_compaction_run *run);
 // Whether the configs still permit what a run with these rules removes.
@@ -22,7 +22,8 @@ bool broker_cleanup_is_current(const struct broker_topic *topic,
 // returns whether retention has ended for all of it.
 bool broker_cleanup_has_expired(const struct broker_compaction *compaction);
 
-// The summary as numbers of the cursor. The first returns false for any other number.
+// These read and write the summary as numeric properties of the cursor. The first returns false for
+// any other property.
 bool broker_cleanup_number_read(const struct proto_ml_number *number,
                                 struct broker_cleanup_summary *summary);
 void broker_cleanup_numbers_write(const struct broker_cleanup_summary *summary,

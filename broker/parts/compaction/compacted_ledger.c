@@ -57,7 +57,7 @@ static void finish(struct reading *reading, rt_err err) {
     rt_charge_end(&reading->charge);
     broker_compacted_drop(reading->compacted);
     rt_free(reading);
-    // Whatever the error, it says nothing about the topic's log.
+    // RT_ENOTFOUND is not passed on, since an error here says nothing about the topic's log.
     done(into, err == RT_ENOTFOUND ? RT_EUNREACHABLE : err);
 }
 
@@ -126,7 +126,7 @@ static void search(struct reading *reading) {
     ledger_read(reading->compacted->ledger, &reading->read, is_found ? on_read : on_probe);
 }
 
-// The mean size of the ledger's entries stands for that of the wanted ones.
+// Estimates the size of the wanted entries by the mean size of the ledger's entries.
 static void reading_charge(struct reading *reading) {
     const struct broker_compacted *compacted = reading->compacted;
     const struct managed_read *into = reading->into;

@@ -22,7 +22,7 @@ struct broker_compacted {
     int64_t count;                  // entries
     struct proto_ml_position last;  // of the last message; count 0: -1:-1
     int32_t last_index;             // its index in a batch; -1: it is no batch
-    // Places of some entries, to shorten searches. The newest replaces the oldest.
+    // Known positions of some entries, which shorten searches. The newest replaces the oldest.
     struct broker_compacted_mark {
         struct proto_ml_position position;
         int64_t index;
@@ -38,7 +38,7 @@ struct broker_compacted_open {
     struct ledger_open open;  // private from here
     struct managed_read last;
 };
-// RT_ENOTFOUND: the ledger does not exist.
+// Fails with RT_ENOTFOUND if the ledger does not exist.
 void broker_compacted_open(const struct managed_context *context,
                            const struct broker_ledger_list *spans, struct rt_account *account,
                            struct broker_compacted_open *open, int64_t id,
@@ -46,8 +46,9 @@ void broker_compacted_open(const struct managed_context *context,
 struct broker_compacted *broker_compacted_hold(struct broker_compacted *compacted);
 void broker_compacted_drop(struct broker_compacted *compacted);
 
-// Read entries as managed_ledger_read does, from the entry with this index on, or from the first
-// one at or after a position. It must exist. Entries whose originals were deleted have ordinal 0.
+// These read entries as managed_ledger_read does: from the entry with this index, or from the first
+// one at or after a position. That entry must exist. Entries whose originals were deleted have
+// ordinal 0.
 void broker_compacted_read_at(struct broker_compacted *compacted, struct managed_read *read,
                               int64_t index, managed_read_done_fn *done);
 void broker_compacted_read_from(struct broker_compacted *compacted, struct managed_read *read,

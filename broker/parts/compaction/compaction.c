@@ -104,7 +104,7 @@ static void retry_fire(struct rt_timer *timer) {
 }
 
 // FORMER LEDGERS are deleted if the topic's property lists them and the cursor does not name them.
-// Then the property is removed. The next owner of the topic goes on with it after a crash.
+// Then the property is removed. After a crash the topic's next owner continues this.
 
 struct deletion {
     struct ledger_op op;
@@ -325,9 +325,10 @@ static rt_err run_plan(const struct broker_compaction *self, struct broker_compa
     return done < last ? RT_OK : RT_ENOTFOUND;
 }
 
-// A ledger that thinning has dropped may have had the newer value of a key before the gap, or its
-// tombstone. So no run reads across a gap. The cursor passes the entries before it instead, and a
-// run begins behind them once all subscriptions have, or with cleanup.policy once they are trimmed.
+// No run reads across a gap: a ledger that thinning has dropped may have had the newer value, or
+// the tombstone, of a key before the gap. The cursor skips the entries before the gap instead. A
+// run begins after them once all subscriptions have passed them, or with cleanup.policy once they
+// are trimmed.
 static void gap_await(struct broker_compaction *self) {
     uint64_t last_before = managed_ledger_last_before_gap(self->part.topic->log);
     (void)broker_subscription_pass(self->cursor, last_before);  // may be unchanged

@@ -22,14 +22,14 @@ enum broker_compaction_status {
     BROKER_COMPACTION_ERROR
 };
 
-// Since the topic was loaded.
+// Statistics since the topic was loaded.
 struct broker_compaction_stats {
     enum broker_compaction_status status;
     char error[128];                                         // of the last run; "" after a success
     uint64_t removed, succeeded_ms, failed_ms, duration_ms;  // of the last run
     double read_rate, written_rate;                          // bytes per second of the last run
     uint64_t removed_total, successes, failures;
-    // Entries written, by the time until they were stored, as in struct broker_writes; the sum.
+    // A histogram of the entries' write latencies, as in struct broker_writes, and their sum.
     uint64_t latency[BROKER_WRITE_TIMES], latency_us;
     int64_t ledger;  // -1: there is no compacted ledger
     uint64_t ledger_entries, ledger_bytes;
@@ -50,7 +50,7 @@ struct broker_compaction {
     bool is_scheduled;                      // cleanup.policy has started the run
     struct rt_timer cleanup_check;
     bool is_due;  // a run begins when nothing else is under way
-    // What the other clusters have said: an answer that no run could use yet, and the latest one.
+    // The replies of the other clusters: one that no run could use yet, and the latest one.
     struct replication_settled settled[2];
     struct replication_settling *settling;  // they are being asked; NULL: not now
     bool has_asked;                         // for the run that is due
@@ -69,22 +69,22 @@ struct broker_compaction {
     struct rt_list queued;  // runs that wait for their turn
 };
 
-// Starts a compaction, or queues it: each loop runs one at a time. RT_EBUSY: the topic is being
-// compacted. RT_EAGAIN: the topic is being closed.
+// Starts a compaction, or queues it: each loop runs one at a time. Fails with RT_EBUSY if the topic
+// is being compacted, and with RT_EAGAIN if it is being closed.
 rt_err broker_compaction_start(struct broker_topic *topic);
 struct broker_compaction_stats broker_compaction_stats(const struct broker_topic *topic);
 
 // Uses a compacted ledger that a client has written, with the messages up to the position `upto`.
-// The cursor moves only if the ledger's metadata name this topic, and it can be opened. RT_EBUSY:
-// the topic is being compacted. RT_EINVAL: the subscription is not `__compaction`, or is being
-// closed, or cleanup.policy has compacted the topic. Otherwise `ending`, which may be NULL, is
-// called when the cursor is stored or the ledger was refused.
+// The cursor moves only if the ledger's metadata name this topic, and it can be opened. Fails with
+// RT_EBUSY if the topic is being compacted, and with RT_EINVAL if the subscription is not
+// `__compaction` or is being closed, or cleanup.policy has compacted the topic. Otherwise `ending`,
+// which may be NULL, is called when the cursor is stored or the ledger was refused.
 rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t ledger,
                                struct proto_ml_position upto, struct broker_ending *ending);
 
 // Finds the last message up to the ordinal `last` that a consumer with readCompacted gets, if that
-// is a compacted one. Returns false if the log decides. -1:-1: there is none. `index`: within its
-// batch, or -1.
+// is a compacted one. Returns false if the log decides. `position` is -1:-1 if there is no message.
+// `index` is its index within its batch, or -1.
 bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
                             struct proto_ml_position *position, int32_t *index);
 
@@ -101,15 +101,14 @@ const char *broker_compaction_protects(const struct broker_subscription *subscri
 
 // Whether the compacted ledger could not be opened yet.
 bool broker_compaction_lacks_ledger(const struct broker_topic *topic);
-// The same, and it has the last message.
+// Whether the compacted ledger could not be opened yet, and has the topic's last message.
 bool broker_compaction_is_away(const struct broker_topic *topic);
 
 // Whether the backlog of the last compaction exceeds the threshold.
 bool broker_compaction_is_due(const struct broker_topic *topic);
 
-// monitor.c
-// How often thresholds are checked (brokerServiceCompactionMonitorIntervalInSeconds), and how much
-// memory a run may use for keys.
+// monitor.c. Sets how often thresholds are checked
+// (brokerServiceCompactionMonitorIntervalInSeconds), and how much memory a run may use for keys.
 void broker_compaction_pace(struct broker_topics *topics, uint64_t interval_s,
                             size_t key_bytes_max);
 

@@ -11,7 +11,7 @@
 #include "proto/pulsar/managed_ledger.h"
 
 // Encodes the batch with only the messages for which `kept` is true: at least one, but not all.
-// RT_EPROTO: its metadata are incomplete, as no client can read them.
+// Fails with RT_EPROTO if its metadata are incomplete, so that no client can read them.
 rt_err broker_entry_messages_write(struct broker_entry_messages *self, const bool *kept,
                                    struct rt_buf *out);
 // For another topic, where messages get new ids: encodes the batch without placeholders, which some
@@ -21,11 +21,11 @@ bool broker_entry_pack(struct rt_bytes entry, uint32_t skipped, struct rt_buf *o
 
 enum { BROKER_REMAINING_WORDS = 64 };
 // Sets the bits of the messages that a compacted batch still has, and returns the number of words.
-// 0: the batch is whole, or has too many messages.
+// Returns 0 if the batch is whole, or has too many messages.
 size_t broker_remaining_messages(struct rt_bytes metadata, uint64_t words[BROKER_REMAINING_WORDS]);
 
 // AN ENTRY OF A COMPACTED LEDGER: size of the id, 4 bytes; MessageIdData; size of the message, 4;
-// the message as it is delivered to clients. `partition` -1: the topic has no partitions.
+// the message as it is delivered to clients. `partition` is -1 if the topic has no partitions.
 void broker_compacted_encode(struct proto_ml_position position, int32_t partition,
                              struct rt_bytes message, struct rt_buf *out);
 // RT_ECORRUPT.

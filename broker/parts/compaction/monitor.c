@@ -72,8 +72,7 @@ void broker_compaction_unqueue(struct broker_compaction *compaction) {
 
 // CLEANUP.POLICY
 
-// Whether the cursor is left from a time when the policy was another. It would keep the log for
-// ever.
+// Whether the cursor is left over from an earlier policy. It would keep the log for ever.
 static bool has_stale_cursor(const struct broker_compaction *compaction) {
     const struct broker_topic *topic = compaction->part.topic;
     if (!compaction->cursor || !broker_topic_is_read_by_offset(topic)) return false;

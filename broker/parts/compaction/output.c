@@ -15,7 +15,7 @@ static struct ledger_client *ledgers_of(const struct broker_compaction_output *s
     return self->topic->topics->storage->context.ledgers;
 }
 
-// CREATING: takes an id, names it, then creates the ledger.
+// CREATING: takes an id, lists it in the topic's property, then creates the ledger.
 
 struct rt_bytes broker_compaction_ledgers(const struct broker_topic *topic) {
     return managed_ledger_property(topic->log, BROKER_COMPACTION_LEDGERS);
@@ -51,7 +51,8 @@ static void on_unnamed(struct managed_op *op, rt_err err) {
     self->done(self, err ? err : RT_EEXIST);
 }
 
-// RT_EEXIST: another client has chosen the same id for a ledger, which must not be deleted.
+// RT_EEXIST means that another client has chosen the same id for a ledger, which must not be
+// deleted.
 static void on_created(struct ledger_open *open, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(open, struct broker_compaction_output, open);
@@ -147,7 +148,7 @@ bool broker_compaction_output_is_full(struct broker_compaction_output *self) {
     return self->is_full;
 }
 
-// The bookies have to store what producers send first.
+// Retries an entry that had to wait, since the bookies store what producers send first.
 static void busy_fire(struct rt_timer *timer) {
     struct broker_compaction_output *self =
         rt_container_of(timer, struct broker_compaction_output, retry);

@@ -11,7 +11,7 @@
 // Ids of ledgers, separated by commas, that are deleted unless the cursor names them.
 #define BROKER_COMPACTION_LEDGERS "geminga.compaction"
 
-// Returns them; empty: there are none.
+// Returns the value of that property, which is empty if there are no such ledgers.
 struct rt_bytes broker_compaction_ledgers(const struct broker_topic *topic);
 
 struct broker_compaction_output {
@@ -20,8 +20,7 @@ struct broker_compaction_output {
     void (*done)(struct broker_compaction_output *output, rt_err err);  // after each operation
     int64_t id;  // of the ledger; -1: not created
     uint64_t entries, bytes;
-    // Number of entries by the time until they were stored, as in struct broker_writes, and the
-    // sum.
+    // A histogram of the entries' write latencies, as in struct broker_writes, and their sum.
     uint64_t latency[BROKER_WRITE_TIMES], latency_us;
     rt_err err;  // private from here: the first failure
     int64_t former;
@@ -39,7 +38,8 @@ struct broker_compaction_output {
     bool is_closing, is_full;
 };
 
-// The caller has set the first three members. `former` -1: there is no former compacted ledger.
+// The caller has set the first three members. `former` is -1 if there is no former compacted
+// ledger.
 void broker_compaction_output_create(struct broker_compaction_output *self,
                                      struct proto_ml_position last, int64_t former);
 // Whether to wait for `ready` before the next entry.

@@ -11,8 +11,8 @@
 #define BROKER_COMPACTED_TOPIC_KEY "pulsar/compactedTopic"
 
 struct broker_ownership_check;
-// RT_EREFUSED: the ledger belongs to another topic, or is no compacted one. RT_ENOTFOUND: it does
-// not exist. Any other error: nothing is known.
+// `err` is RT_EREFUSED if the ledger belongs to another topic or is no compacted one, and
+// RT_ENOTFOUND if it does not exist. After any other error nothing is known.
 typedef void broker_ownership_done_fn(struct broker_ownership_check *check, rt_err err);
 struct broker_ownership_check {
     const struct broker_topic *topic;

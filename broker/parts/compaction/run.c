@@ -41,7 +41,8 @@ static void version_note(struct broker_compaction_run *self, const struct manage
     self->has_met_version |= is_copy;
 }
 
-// Only the first pass shows that a topic without partners has values of other clusters.
+// Starts over with versions. Only the first pass shows that a topic which is not replicated has
+// values of other clusters.
 static void versions_begin(struct broker_compaction_run *self) {
     struct broker_survivors *former = self->survivors;
     self->survivors = broker_survivors_new(former->seed, former->bytes_max);
@@ -113,7 +114,7 @@ static void write_begin(struct broker_compaction_run *self) {
 static void pass_end(struct rt_task *task) {
     struct broker_compaction_run *self = rt_container_of(task, struct broker_compaction_run, task);
     if (self->stream.is_cancelled) return finish(self, RT_ECANCELED);
-    // An open transaction may be in front of all new entries.
+    // An open transaction may precede all new entries, and leave nothing to compact.
     if (self->stream.end < self->stream.first && !self->is_cleanup) return finish(self, RT_OK);
     if (self->has_met_version && !self->survivors->has_versions) {
         versions_begin(self);
@@ -129,7 +130,7 @@ static void pass_end(struct rt_task *task) {
 
 // WRITING
 
-// Whether an older value of a key that the entry deletes may still come, behind this run.
+// Whether an older value of a key that the entry deletes may still arrive after this run.
 static bool needs_tombstones(const struct broker_compaction_run *self,
                              const struct managed_entry *entry) {
     bool is_copy;
@@ -206,7 +207,7 @@ static void on_ready(struct broker_compaction_output *output) {
     broker_compaction_stream_go(&self->stream);
 }
 
-// The output was created, or it was closed or deleted at the end.
+// Called when the output was created, and at the end when it was closed or deleted.
 static void on_output(struct broker_compaction_output *output, rt_err err) {
     struct broker_compaction_run *self =
         rt_container_of(output, struct broker_compaction_run, output);
@@ -241,7 +242,8 @@ static struct rt_budget *state_of(const struct broker_compaction_run *self) {
     return rt_state_budget(self->stream.topic->loop, self->stream.topic->account);
 }
 
-// Half of what the tenant has left. With less memory a run needs more passes.
+// Returns half of the tenant's free memory, within limits. With less memory a run needs more
+// passes.
 static size_t key_bytes_allowed(const struct broker_compaction_run *self) {
     size_t room = rt_budget_room(state_of(self)), used = rt_budget_used(state_of(self));
     size_t bytes = room > used + 2 * (size_t)KEY_BYTES_MIN ? (room - used) / 2 : KEY_BYTES_MIN;

@@ -44,8 +44,8 @@ struct broker_compaction_run {
     struct proto_ml_position last_read;
     struct broker_survivors *survivors;
     struct rt_charge key_charge;
-    // Of the topic with the ownership table of bundles: rows that all brokers drop must not replace
-    // others.
+    // Only for the topic with the ownership table of bundles, where rows that all brokers drop must
+    // not replace others.
     struct broker_unit_row *units;
     struct broker_snapshot_owners owners;
     struct broker_chunks chunks;

@@ -9,7 +9,7 @@
 
 #include "broker/topic/topic.h"
 
-// Zeroed: every key stays.
+// While it is zeroed, every key stays.
 struct broker_snapshot_owners {
     void (*done)(struct broker_snapshot_owners *owners);
     const struct broker_topic *topic;  // private from here

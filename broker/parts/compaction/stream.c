@@ -38,7 +38,7 @@ static enum broker_dispatch_decision decision_of(const struct broker_compaction_
     return decision;
 }
 
-// Sets `offset`, and returns the one behind the entry. Entries that were compacted and trimmed
+// Sets `offset`, and returns the offset after the entry. Entries that were compacted and trimmed
 // before the topic had offsets are counted from 0, far below those of the log.
 static int64_t offsets_count(struct broker_compaction_stream *self,
                              const struct managed_entry *entry) {
@@ -89,9 +89,9 @@ void broker_compaction_stream_go(struct broker_compaction_stream *self) {
     next(self);
 }
 
-// Whether to go on behind entries that are gone for good: they were trimmed because no compaction
-// was to come when that began, or the operator permits their loss. A gap that thinning has made
-// behind the stream's first entry is not passed (compaction.c).
+// Whether to continue after entries that are gone for good. That is allowed if they were trimmed
+// while no compaction was expected, or if the operator permits their loss. A gap that thinning has
+// made after the stream's first entry is not passed (compaction.c).
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     const struct broker_compaction_stream *self =
         rt_container_of(scan, struct broker_compaction_stream, scan);

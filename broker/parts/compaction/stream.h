@@ -18,10 +18,11 @@ struct broker_compaction_stream {
     uint64_t first, end;                 // ordinals in the log
     bool counts_offsets;
     int64_t first_offset;  // of the entry at `first`, unless that begins a ledger
-    // Returns false to pause in front of this entry, until broker_compaction_stream_go.
+    // Returns false to pause before this entry, until broker_compaction_stream_go.
     bool (*take)(struct broker_compaction_stream *stream, const struct managed_entry *entry);
     void (*ended)(struct broker_compaction_stream *stream, rt_err err);
-    // With `counts_offsets`: the offset of the entry for `take`, and that behind all earlier ones.
+    // With `counts_offsets`: the offset of the entry for `take`, and the offset after all earlier
+    // entries.
     int64_t offset, next_offset;
     unsigned taken;     // messages in this turn, counted by `take`
     bool is_cancelled;  // set by the owner: `ended` follows with RT_ECANCELED

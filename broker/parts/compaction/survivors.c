@@ -84,7 +84,7 @@ static void table_drop(struct broker_survivors *self, struct broker_key_table *t
     *table = (struct broker_key_table){0};
 }
 
-// Makes room for more keys. Removed keys take none.
+// Grows the table. Removed keys need no slots in the new one.
 static void table_grow(struct broker_survivors *self, struct broker_key_table *table) {
     struct broker_key_table old = *table;
     table->used = 0;

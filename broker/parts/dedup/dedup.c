@@ -168,7 +168,7 @@ static void snapshot_store(struct broker_dedup *self) {
                              now > idle_ms ? now - idle_ms : 0);
     const struct proto_ml_number *numbers =
         broker_dedup_table_save(&self->sequences, &arena, &count);
-    // False if that was acknowledged before.
+    // The result is ignored: it is false only if the position was acknowledged before.
     (void)managed_cursor_ack_upto(self->cursor, self->known);
     managed_cursor_set_position_properties(self->cursor, numbers, count);
     self->saved = self->known;
@@ -292,7 +292,8 @@ static void on_scanned(struct managed_scan *scan, rt_err err) {
     struct broker_dedup *self = rt_container_of(scan, struct broker_dedup_work, scan)->dedup;
     if (is_canceled(scan)) return cursor_end(self, self->part.topic->is_deleting);
     if (err) return replay_failed(self, err);
-    // Only now: entries of replicators may be behind the last snapshot, and none before it.
+    // Deletes an unwanted cursor only after the replay: all entries of replicators may lie after
+    // the last snapshot.
     if (!is_wanted(self)) return cursor_end(self, true);
     self->state = BROKER_DEDUP_ON;
     self->saved_ms = now_ms(self);
@@ -418,7 +419,7 @@ static bool has_orphans(const struct broker_dedup *self) {
 
 static bool is_producer_ready(struct broker_part *part, const struct broker_producer *producer) {
     const struct broker_dedup *self = dedup_of(part);
-    // If it closes after a failure, it begins again.
+    // A cursor that closes after a failure does not count as off, since deduplication begins again.
     bool is_off = self->state == BROKER_DEDUP_OFF ||
                   (self->state == BROKER_DEDUP_CLOSING && !is_wanted(self));
     if (is_off || (!is_lasting(producer) && !part->topic->settings.deduplicates)) return true;
@@ -451,7 +452,7 @@ static void on_producer_removed(struct broker_part *part, struct broker_producer
 // that before it gets a receipt for the duplicate.
 
 // Returns the mark that this topic has given the entry. A mark that an entry brings along, as a
-// copy from another topic does, ties it to nothing here.
+// copy from another topic does, has no meaning here.
 static struct broker_piece_mark piece_of(const struct broker_publish *publish) {
     if (!publish->pieces) return (struct broker_piece_mark){0};
     struct broker_piece_mark mark = publish->pieces->mark;
@@ -501,7 +502,8 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     if (self->state == BROKER_DEDUP_ON && !sender) return BROKER_PUBLISH_CONTINUE;
     struct broker_sequence_ids ids;
     if (broker_sequence_ids_of(entry, &ids)) return BROKER_PUBLISH_CONTINUE;
-    // A client that passes on a dead letter as it is has not made its mark.
+    // The entry is not counted if its move mark is another producer's, as when a client passes on a
+    // dead letter unchanged.
     if (ids.is_moved && !rt_bytes_equal(ids.producer, publish->producer->name))
         ids.is_counted = false;
     *note = note_of(&ids);
@@ -513,9 +515,9 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     return BROKER_PUBLISH_CONTINUE;
 }
 
-// Another part has decided against the entry, or the log had no room for it. The entries in front
-// of it still count. It may come again: if it waits, even before the
-// entries in front of it are stored, and then it is no duplicate.
+// Takes an entry back when another feature has refused it, or the log had no capacity for it.
+// Earlier entries still count. It may come again, even before those are stored if it is waiting,
+// and is then no duplicate.
 static void recall(struct broker_topic *topic, struct publish_note *note) {
     struct broker_dedup_producer *sender = note->sender;
     note->sender = NULL;

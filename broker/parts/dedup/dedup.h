@@ -58,7 +58,8 @@ struct broker_dedup {
     uint64_t kept;                   // ordinal of the last snapshot that is stored
     struct broker_dedup_keep *keep;  // the snapshot that is being written, or NULL
     bool is_loading;                 // loading the topic waits for it
-    // It has had replicators or the broker's own producers, which are deduplicated in any case.
+    // Set if the topic has had replicators or the broker's own producers, which are deduplicated in
+    // any case.
     bool has_lasting;
 };
 

@@ -9,7 +9,8 @@
 // Limit for the size of all producer names. Names and sequence ids must fit into one entry of the
 // cursor's ledger.
 enum { NAME_BYTES_MAX = 2 << 20 };
-// More names than this are not those of clusters. Any client can choose such a name.
+// Replicators' names are exempt from expiry only up to this count. More cannot all be clusters, and
+// any client can choose such a name.
 enum { REPLICATORS_MAX = 1000 };
 
 // SENDERS
@@ -131,7 +132,8 @@ static void gone_clear(struct broker_dedup_source *source,
     if (history->is_known) broker_source_gaps_clear(&source->gaps, start, history->gone);
 }
 
-// The replicator has come to a message. Returns whether it is the first one of its connection.
+// Notes the message that the replicator has reached. Returns whether it is the first one of its
+// connection.
 static bool source_reach(struct broker_dedup_source *source,
                          const struct broker_sequence_ids *ids) {
     if (source->is_continuous && !ids->history.is_known) return false;
@@ -214,7 +216,8 @@ static void history_note(struct broker_dedup_source *source,
     gone_clear(source, &ids->history);
 }
 
-// Gaps that the replicator has gone through without a message have none.
+// Clears the gaps that the replicator has gone through without sending a message, since they have
+// none.
 static void copy_pass(struct broker_dedup_producer *sender, const struct broker_sequence_ids *ids) {
     struct broker_dedup_source *source = sender->source;
     (void)source_reach(source, ids);
@@ -331,7 +334,8 @@ void broker_dedup_table_limit(struct broker_dedup_table *sequences, size_t count
     HASH_ITER (hh, sequences->senders, sender, next) {
         bool is_over =
             HASH_COUNT(sequences->senders) > count_max || sequences->name_bytes > NAME_BYTES_MAX;
-        // A cluster may be away for long, and then sends again what it has no receipt for.
+        // Replicators are kept: a cluster may be away for long, and then resends what it has no
+        // receipt for.
         const struct rt_bytes name = RT_BYTES(sender->name, sender->name_size);
         bool is_kept =
             broker_label_is_own(name) || (keeps_replicators && broker_dedup_is_replicator(name));
@@ -358,9 +362,9 @@ static struct rt_bytes name_with(struct rt_arena *arena, struct rt_bytes name, c
         rt_arena_print(arena, "%.*s%s", (int)name.size, (const char *)name.data, suffix));
 }
 
-// Our own numbers of a replicator are NAME_G0, NAME_G1 and so on: the two dates, then four for each
-// gap, then one with the kinds of all gaps. Earlier releases drop them, and Apache's brokers take
-// them for names of producers.
+// Geminga's own numeric properties for a replicator are NAME_G0, NAME_G1 and so on: the two dates,
+// then four for each gap, then one with the kinds of all gaps. Earlier releases drop them, and
+// Apache's brokers take them for names of producers.
 enum { DATE_NUMBERS = 2, GAP_NUMBERS = 4, KIND_BITS = 2 };
 enum { TELLS_HISTORY = 1 << 30 };  // a flag beside the kinds
 enum { SOURCE_NUMBERS_MAX = DATE_NUMBERS + GAP_NUMBERS * BROKER_SOURCE_GAPS_MAX + 1 };
@@ -450,7 +454,8 @@ const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_
     return numbers;
 }
 
-// Reads our own numbers of a replicator into `values`, and returns how many there are.
+// Reads Geminga's own numeric properties for a replicator into `values`, and returns how many there
+// are.
 static size_t source_numbers(const struct proto_ml_number *numbers, size_t count,
                              struct rt_bytes name, int64_t values[SOURCE_NUMBERS_MAX]) {
     struct rt_arena arena = {0};
@@ -487,8 +492,8 @@ static void source_load(struct broker_dedup_producer *sender, const struct proto
     }
 }
 
-// Takes a number that a replicator's name has, with its counterpart. Returns false for the number
-// of another producer. Numbers without a counterpart are dropped.
+// Loads a replicator's position from one of its two numeric properties and the other. Returns false
+// for the property of another producer. A property without its counterpart is dropped.
 static bool position_load(const struct proto_ml_number *numbers, size_t count, size_t at,
                           struct broker_sequence_ids *ids) {
     const size_t suffix = sizeof(ledger_suffix) - 1;

@@ -31,7 +31,8 @@
 #include "proto/pulsar/pulsar.h"
 #include "runtime/hash.h"
 
-// Of a replicated entry, or the latest of several. Wall clock of the source; 0: none.
+// The times of a replicated entry, or the latest of several, by the source's wall clock. 0 means
+// none.
 struct broker_source_dates {
     uint64_t ledger_ms, publish_ms;
 };
@@ -46,7 +47,7 @@ struct broker_dedup_source {
     bool tells_history;      // so entries without one are not the first of a connection
     bool has_reported_loss;  // for the caller
     bool is_undated;         // loaded from a snapshot without dates
-    // Its next entry follows one that this topic has. Not so after it has connected.
+    // Set if the replicator's next entry follows one that this topic has. Cleared when it connects.
     bool is_continuous;
     bool has_new_gap;  // which no snapshot has; reset by the caller
     bool has_new_log;  // it has begun again at a lower position; reset by the caller
@@ -113,7 +114,8 @@ void broker_dedup_producer_drop(struct broker_dedup_table *sequences,
 // broker_dedup_producer_sent.
 bool broker_dedup_producer_sends(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *sequence_ids);
-// The same for a tied piece that is not the last one. `whole` are the ids of the last one.
+// Like broker_dedup_producer_sends, for a tied piece that is not the last one. `whole` are the ids
+// of the last one.
 bool broker_dedup_producer_sends_piece(struct broker_dedup_producer *sender,
                                        const struct broker_sequence_ids *sequence_ids,
                                        const struct broker_sequence_ids *whole);
@@ -127,7 +129,7 @@ void broker_dedup_producer_recall(struct broker_dedup_producer *sender);
 // Takes the sequence id of an entry that is stored and was never pending.
 void broker_dedup_producer_found(struct broker_dedup_producer *sender,
                                  const struct broker_sequence_ids *sequence_ids);
-// The same, for the producer name that the entry has.
+// Like broker_dedup_producer_found, for the producer name in the entry.
 void broker_dedup_table_note(struct broker_dedup_table *sequences,
                              const struct broker_sequence_ids *sequence_ids, uint64_t now_ms);
 
@@ -145,8 +147,8 @@ const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_
                                                       struct rt_arena *arena, size_t *count);
 void broker_dedup_table_load(struct broker_dedup_table *sequences,
                              const struct proto_ml_number *numbers, size_t count, uint64_t now_ms);
-// After loading. Snapshots of Apache's brokers and of earlier releases have no dates: what they
-// count was stored before now.
+// Call this after loading. Snapshots of Apache's brokers and of earlier releases have no dates, so
+// what they count is dated as stored before `wall_ms`.
 void broker_dedup_table_date(struct broker_dedup_table *sequences, uint64_t wall_ms);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "runtime/bytes.h"
 
-// It has the sequence id as a varint, and then the name.
+// The field has the sequence id as a varint, and then the producer name.
 enum { BROKER_MOVE_FIELD = 1004 };
 struct broker_move_mark {
     struct rt_bytes producer;  // empty: the entry has no mark
@@ -14,7 +14,7 @@ struct broker_move_mark {
 };
 
 void broker_move_mark_write(const struct broker_move_mark *mark, struct rt_writer *w);
-// Takes the bytes of the field. A mark that cannot be decoded is none.
+// Decodes the bytes of the field. Returns an empty mark if they are invalid.
 struct broker_move_mark broker_move_mark_decode(struct rt_bytes field);
 
 #endif

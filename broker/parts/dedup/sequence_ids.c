@@ -56,7 +56,8 @@ static void outside_take(const struct proto_pb_item *item, struct outside *outsi
     }
 }
 
-// Our own fields in the property with the position; client/replicated_entry.c writes them.
+// Reads Geminga's own fields in the property with the position; client/replicated_entry.c writes
+// them.
 static struct broker_source_history history_of(struct rt_bytes metadata) {
     enum { HISTORY_FIRST = 1001, HISTORY_COUNT = 4 };
     int64_t numbers[HISTORY_COUNT] = {0};

@@ -16,7 +16,7 @@ static void gap_remove(struct broker_source_gaps *gaps, unsigned at) {
     memmove(&gaps->items[at], &gaps->items[at + 1], (gaps->count - at) * sizeof(gaps->items[0]));
 }
 
-// Returns the count if the position is in no gap.
+// Returns the index of the gap that has the position, or `gaps->count` if there is none.
 static unsigned gap_find(const struct broker_source_gaps *gaps, struct proto_ml_position position) {
     unsigned at = 0;
     while (at < gaps->count && !(broker_source_is_before(gaps->items[at].after, position) &&
@@ -25,7 +25,7 @@ static unsigned gap_find(const struct broker_source_gaps *gaps, struct proto_ml_
     return at;
 }
 
-// Returns the count if there is none.
+// Returns the index of the oldest gap of this kind, or `gaps->count` if there is none.
 static unsigned oldest_of(const struct broker_source_gaps *gaps, enum broker_gap_kind kind) {
     unsigned at = 0;
     while (at < gaps->count && gaps->items[at].kind != kind) at++;

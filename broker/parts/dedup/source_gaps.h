@@ -1,7 +1,7 @@
-// Ranges of positions in a source topic that a replicator has passed over and this topic has not
-// stored. There is one after this cluster was restored from a backup, or this topic was created
-// again, and the replicator went on. If its cursor is reset, the entries in the range are no
-// copies, although later ones are stored. Pure.
+// Ranges of positions in a source topic that a replicator has passed and this topic has not stored.
+// A gap arises when this cluster is restored from a backup, or this topic is recreated, and the
+// replicator goes on. If its cursor is reset, the entries in the range are not duplicates, although
+// later ones are stored. Pure.
 #ifndef GEMINGA_BROKER_PARTS_DEDUP_SOURCE_GAPS_H
 #define GEMINGA_BROKER_PARTS_DEDUP_SOURCE_GAPS_H
 
@@ -9,7 +9,7 @@
 
 enum { BROKER_SOURCE_GAPS_MAX = 6 };
 
-// The values are stored.
+// These values are stored, so they must not change.
 enum broker_gap_kind {
     BROKER_GAP_UNKNOWN,  // the source does not tell its history
     BROKER_GAP_UNSENT,   // nothing in it was ever sent: as a rule it has no messages at all
@@ -35,15 +35,17 @@ struct broker_source_gaps {
 };
 
 bool broker_source_is_before(struct proto_ml_position a, struct proto_ml_position b);
-// Returns false if no position lies between the two. Beyond the limit the oldest unsent gap is
-// forgotten, or else the oldest unknown one. Lost ones are joined, which makes copies at worst.
+// Returns false if the gap is empty. Beyond the limit the oldest unsent gap is forgotten, or else
+// the oldest unknown one. Lost ones are merged, which causes duplicates at worst.
 bool broker_source_gaps_add(struct broker_source_gaps *gaps, struct broker_source_gap gap);
 bool broker_source_gaps_have(const struct broker_source_gaps *gaps,
                              struct proto_ml_position position);
-// An entry in a gap was stored. `keeps_front`: the part of the gap before it is still missing.
+// Called when an entry in a gap was stored. `keeps_front` means that the part of the gap before it
+// is still missing.
 void broker_source_gaps_fill(struct broker_source_gaps *gaps, struct proto_ml_position position,
                              bool keeps_front);
-// The source has nothing to send that lies behind `after`, up to and including `last`.
+// Removes the positions after `after`, up to and including `last`, where the source has nothing to
+// send.
 void broker_source_gaps_clear(struct broker_source_gaps *gaps, struct proto_ml_position after,
                               struct proto_ml_position last);
 bool broker_source_gaps_have_lost(const struct broker_source_gaps *gaps);

@@ -15,7 +15,7 @@ struct broker_delay {
 // `delays` are sorted by time, at most BLOCK_MAX. All entries must exist.
 void broker_delay_block_encode(const struct broker_delay *delays, size_t count,
                                const struct broker_ledger_list *spans, struct rt_writer *w);
-// `delays` has room for BLOCK_MAX entries. Entries that were trimmed are left out.
+// `delays` has space for BLOCK_MAX entries. Entries that were trimmed are left out.
 rt_err broker_delay_block_decode(struct rt_bytes bytes, const struct broker_ledger_list *spans,
                                  struct broker_delay *delays, size_t *count);
 

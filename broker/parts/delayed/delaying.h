@@ -46,7 +46,7 @@ struct broker_delay_file {
 
 // Another feature that fills and empties the index itself, in place of subscriptions.
 struct broker_delay_recipient {
-    // broker_delaying_pop may have an entry now.
+    // Called when broker_delaying_pop may have an entry.
     void (*due)(struct broker_delay_recipient *recipient);
     void (*lost)(struct broker_delay_recipient *recipient);  // the index was dropped
 };
@@ -78,7 +78,8 @@ struct broker_delaying {
 
 // FOR A RECIPIENT, which waits for the end of `is_loading`; the topic is woken then.
 
-// To be called in `on_settings_change` of a later row. The result lasts as long as the topic.
+// Call this in `on_settings_change` of a feature that comes later in the table. The result lasts as
+// long as the topic.
 struct broker_delaying *broker_delaying_take_over(struct broker_topic *topic,
                                                   struct broker_delay_recipient *recipient);
 void broker_delaying_add(struct broker_delaying *self, uint64_t ordinal, uint64_t at_ms);

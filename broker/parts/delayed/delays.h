@@ -42,9 +42,10 @@ struct broker_delay_run {
 };
 
 struct broker_delay_events {
-    // A new run was made from the heap.
+    // Called when a new run was made from the heap.
     void (*made)(struct broker_delay_run *run);
-    // The next piece has to be read from the ledger. broker_delay_run_give follows.
+    // Called when the next piece has to be read from the ledger. The receiver then calls
+    // broker_delay_run_give.
     void (*wanted)(struct broker_delay_run *run);
     // The run has no entries left; the receiver frees it.
     void (*finished)(struct broker_delay_run *run);
@@ -71,8 +72,8 @@ void broker_delays_add(struct broker_delays *delays, uint64_t ordinal, uint64_t 
 // more are due, or they have to be read from a ledger first.
 size_t broker_delays_take(struct broker_delays *delays, uint64_t now_ms, uint64_t *ordinals,
                           size_t max);
-// Removes the entry that is due first, or of several the lowest one, and returns its ordinal. 0:
-// none is due, or a piece has to be read from a ledger first.
+// Removes the entry that is due first, or of several the lowest one, and returns its ordinal.
+// Returns 0 if none is due, or a piece has to be read from a ledger first.
 uint64_t broker_delays_pop(struct broker_delays *delays, uint64_t now_ms);
 // Adds to `ordinals` up to `max` entries that are due next, by `until_ms` at the latest, and that
 // no earlier call has returned. They stay in the index. Returns false if there may be more of them
@@ -91,7 +92,8 @@ uint64_t broker_delays_next_ms(const struct broker_delays *delays);
 
 struct broker_delay_run *broker_delay_run_new(struct broker_delays *delays);
 void broker_delay_run_free(struct broker_delay_run *run);
-// Adds the piece that `wanted` asked for. RT_ECORRUPT: it cannot be decoded, and is skipped.
+// Adds the piece that `wanted` asked for. Fails with RT_ECORRUPT, and skips the piece, if it cannot
+// be decoded.
 rt_err broker_delay_run_give(struct broker_delay_run *run, struct rt_bytes piece);
 // Adds the next piece of a run that the former owner of the topic stored. Entries that are due by
 // now are not delayed any more.

@@ -1,4 +1,5 @@
-// The row: converts a topic of a former standby namespace before its cursors and features load.
+// The feature that converts a topic of a former standby namespace before its cursors and features
+// load.
 #include <inttypes.h>
 
 #include "broker/names/former_standby.h"
@@ -93,14 +94,14 @@ static void change_add(struct conversion *self, const char *key, const char *val
         rt_bytes_of(key), value ? rt_bytes_of(value) : RT_BYTES(NULL, 0)};
 }
 
-// Returns 0 unless the text is a number that leaves room for a leap.
+// Returns 0 unless the text is a positive number that is small enough for an offset jump.
 static int64_t number_of(struct rt_bytes text) {
     int64_t number = 0;
     return proto_decimal_read(text, &number) && number > 0 && number < INT64_MAX / 4 ? number : 0;
 }
 
-// A promotion has noted itself in each topic that it found. One that was interrupted has missed
-// some, which matter only if they have offsets.
+// A promotion has marked each topic that it found. An interrupted one has missed some topics, which
+// matter only if they have offsets.
 static struct former_standby_offsets offsets_of(const struct managed_ledger *log,
                                                 const struct former_standby_rule *rule) {
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
@@ -129,7 +130,7 @@ static int64_t first_ledger_of(const struct managed_ledger *log) {
     return number_of(proto_text_take(&note, ':'));
 }
 
-// The epoch stays as the mark that the leap is no longer due, also for brokers of 0.4.
+// The epoch stays as the mark that the offset jump is no longer due, also for brokers of 0.4.
 static void offsets_plan(struct conversion *self, const struct former_standby_rule *rule) {
     const struct managed_ledger *log = self->topic->log;
     const struct former_standby_offsets offsets = offsets_of(log, rule);
@@ -195,7 +196,7 @@ struct tail {
     uint64_t before, last;  // ordinals
 };
 
-// Returns an empty range if the tail is copied or trimmed. A damaged one has the whole log.
+// Returns an empty range if the tail is copied or trimmed. A damaged tail covers the whole log.
 static struct tail tail_of(const struct broker_ledger_list *spans, const json_t *numbers) {
     enum { POSITION_NUMBERS = 4, IS_COPIED_AT = 5 };
     const struct tail all = {broker_ledger_list_first(spans), broker_ledger_list_last(spans)};
@@ -294,8 +295,9 @@ static void on_settings_change(struct broker_topic *topic) {
     broker_topic_override(topic, settings);
 }
 
-// Standby mode made ordinary subscriptions travel as share groups. One whose namesake in the other
-// cluster is a different subscription would acknowledge the backlog of that one.
+// Standby mode replicated ordinary subscriptions as share groups. This removes that mark if the
+// other cluster's subscription of the same name is a different one, whose backlog would be
+// acknowledged.
 static void separate_unmark(struct broker_subscription *subscription) {
     if (!subscription->is_mirror && !broker_label_is_of_leases(rt_bytes_of(subscription->name)) &&
         (replication_group_load(subscription).flags & REPLICATION_GROUP_IS_SEPARATE))

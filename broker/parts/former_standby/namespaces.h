@@ -40,7 +40,7 @@ void former_standby_begin(struct former_standby *self);
 bool former_standby_cancel(struct former_standby *self);
 void former_standby_fini(struct former_standby *self);
 
-// On the loop of the topics, before the first one is loaded. They borrow the result.
+// Called on the loop of the topics, before the first one is loaded. The topics borrow `ended`.
 void former_standby_set(struct broker_topics *topics, const struct former_standby *ended);
 
 #endif

@@ -87,8 +87,8 @@ static uint64_t wait_of(const struct group *group, enum broker_flow flow) {
                             rt_loop_now(group->all->common.topics->loop));
 }
 
-// A loop without traffic has a small share. When traffic begins, its first second may have to wait
-// for very long under this share, but not under the next one.
+// Adapts the wait to the new share. An idle loop has a small share, under which the first second of
+// traffic might have to wait for very long.
 void broker_group_share(struct broker_group *base, enum broker_flow flow,
                         const struct broker_rate_limit *share) {
     struct group *group = group_of(base);
@@ -172,7 +172,7 @@ static void retry_fire(struct rt_timer *timer) {
 
 // MEMBERS
 
-// The group may deliver more.
+// Called when the group may deliver more.
 static void turn_fire(struct rt_timer *timer) {
     const struct group *group = rt_container_of(timer, const struct group, turn);
     rt_list_each_safe (node, &group->topics) {
@@ -231,7 +231,8 @@ static void join(struct broker_topic *topic, const char *name) {
     broker_topic_wake(topic);  // it may have waited for its former group
 }
 
-// Most records do not have the member, and there may be very many topics.
+// Searches the text before parsing it: most records lack the member, and there may be very many
+// topics.
 static json_t *name_read(struct rt_bytes record, const char *member) {
     json_t *all = NULL;
     if (!record.size || !memmem(record.data, record.size, member, strlen(member))) return NULL;

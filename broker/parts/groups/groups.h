@@ -17,7 +17,8 @@ struct broker_group_side {
     struct broker_rate_limit limit;  // of the whole broker
     struct broker_rate_limit share;  // of this loop
     struct broker_rate rate;
-    // Since the group was first used. `reported` is what the last division of the limits knew.
+    // The usage since the group was first used. `reported` is what the last division of the limits
+    // knew.
     struct broker_group_usage {
         uint64_t messages, bytes;
     } used, reported;

@@ -20,7 +20,7 @@ struct broker_hold {
     struct broker_holder holders[];
 };
 
-// The result lives as long as the subscription. Another number of holders begins it afresh.
+// The result lives as long as the subscription. A different number of holders resets it.
 struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uint32_t holders);
 
 // A random number, not 0, that stays the same until it is ended or the topic is closed.

@@ -18,7 +18,7 @@ enum {
     SNAPSHOT_BYTES = 16 << 20,
     SNAPSHOT_ENTRIES = 5000,
     SNAPSHOT_ENTRIES_PER_PRODUCER = 4,
-    // A quiet topic makes one when retention is checked, after this much or this long.
+    // A quiet topic takes a snapshot when retention is checked, after this many bytes or this long.
     QUIET_BYTES = 256 << 10,
     QUIET_MS = 3600 * 1000
 };
@@ -118,7 +118,8 @@ static void snapshot_store(struct idempotence *self) {
     managed_cursor_flush(self->cursor, &self->keeping->op, on_kept);
 }
 
-// The first snapshot costs a ledger, so a quiet partition makes none that would free nothing.
+// The first snapshot costs a ledger, so a quiet partition takes none that would not let anything be
+// trimmed.
 static bool is_snapshot_useful(const struct idempotence *self) {
     const struct broker_ledger_list *spans = spans_of(self);
     if (self->unsaved_bytes >= QUIET_BYTES || now_ms(self) - self->saved_ms >= QUIET_MS)
@@ -152,7 +153,7 @@ static bool save_before_truncate(struct broker_part *part, struct managed_op *op
     return true;
 }
 
-// MEMORY. Without room in the tenant's share, producers that have long given up their retries are
+// MEMORY. When the tenant's share is full, producers that have long given up their retries are
 // forgotten. A new producer then waits, since forgetting a recent one could store duplicates.
 
 enum { PRODUCER_BYTES = 512, FREE_PRODUCERS = 16, IDLE_MS = 15 * 60 * 1000 };
@@ -219,7 +220,8 @@ static void destroy(struct broker_part *part) {
     rt_free(self);
 }
 
-// REPLAYING the entries behind the snapshot. Only batches of idempotent producers wait for it.
+// REPLAYING the entries after the snapshot. Only batches of idempotent producers wait for the
+// replay.
 
 struct replay {
     struct managed_scan scan;
@@ -239,7 +241,8 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     broker_idempotents_replay(&self->table, &batch, facts.publish_ms);
 }
 
-// The lost entries may have been of any producer, whose next batch would then seem out of order.
+// Forgets all producers: the lost entries may have been of any of them, whose next batch would then
+// seem out of order.
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct idempotence *self = rt_container_of(scan, struct replay, scan)->owner;
     if (gap.cause == RT_EUNSUPPORTED) return false;
@@ -430,8 +433,9 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     return refuse(publish, BROKER_REASON_NOT_ALLOWED, "The sequence number is not the next one");
 }
 
-// Runs right before the append. The demand that was made when the batch came may have ended while
-// it waited here, and nothing adds replicas to a stored batch before its retry is acknowledged.
+// Renews the demand for acks right before the append. The demand from the batch's arrival may have
+// ended while it waited, and nothing adds replicas to a stored batch before its retry is
+// acknowledged.
 static void before_append(struct broker_part *part, struct broker_publish *publish,
                           struct broker_append *) {
     if (publish->sequenced && publish->sequenced->acks_min > 1)

@@ -8,7 +8,8 @@
 #include "broker/parts/idempotence/table.h"
 #include "broker/parts/parts.h"
 
-// Returns false while the producers are being recovered. `*table` NULL: the topic never had one.
+// Returns false while the producers are being recovered. `*table` is NULL if the topic never had
+// one.
 bool broker_topic_idempotents(const struct broker_topic *topic,
                               const struct broker_idempotents **table);
 

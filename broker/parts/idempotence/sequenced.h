@@ -23,7 +23,7 @@ struct broker_sequence_range {
 struct broker_sequenced {
     int64_t producer_id;
     int16_t epoch;
-    // Its connection's previous batch for this partition ended right in front of it.
+    // Set if the connection's previous batch for this partition ended right before this one.
     bool is_sequel;
     bool has_txn;
     unsigned acks_min;  // the ack quorum that its ledger needs; up to 1: any
@@ -32,7 +32,7 @@ struct broker_sequenced {
     enum broker_sequence_verdict verdict;
 };
 
-// Returns the sequence number `count` records behind `sequence`. After INT32_MAX comes 0.
+// Returns the sequence number `count` records after `sequence`. After INT32_MAX comes 0.
 static inline int32_t broker_sequence_add(int32_t sequence, uint32_t count) {
     return (int32_t)(((uint32_t)sequence + count) & INT32_MAX);
 }

@@ -9,8 +9,8 @@ static struct broker_idempotent *producer_of(const struct rt_list *node) {
     return rt_container_of(node, struct broker_idempotent, link);
 }
 
-// With thousands of partitions each step through the hash table misses the cache, and the last
-// writer mostly comes again.
+// Tries the last writer first, which usually writes again. With thousands of partitions each step
+// through the hash table misses the CPU cache.
 static struct broker_idempotent *producer_find(const struct broker_idempotents *table, int64_t id) {
     struct broker_idempotent *producer = NULL;
     if (!rt_list_is_empty(&table->by_age) && producer_of(table->by_age.prev)->id == id)
@@ -93,9 +93,9 @@ static bool predates_recovery(const struct broker_idempotents *table,
     return offset >= 0 && offset < table->offset_floor;
 }
 
-// An unknown producer may begin anywhere, since it may have expired. A sequel must not, or the
-// failed batch in front of it would be out of order for ever. A batch that is sent again on its own
-// is no sequel.
+// An unknown producer may begin at any sequence, since it may have expired. A sequel must not, or
+// the failed batch before it would be out of order for ever. A batch that is resent on its own is
+// no sequel.
 static enum broker_sequence_verdict verdict_of(const struct broker_idempotents *table,
                                                const struct broker_idempotent *producer,
                                                const struct broker_sequenced *batch) {

@@ -20,11 +20,12 @@ struct broker_idempotent {
     bool is_elsewhere;  // its newest batch is a copy, and later ones may be lost with that cluster
     uint8_t batch_count;  // 0: its first batch is being stored
     struct broker_sequence_range batches[BROKER_IDEMPOTENT_BATCHES];  // the newest first
-    // The transaction of the newest batch, and its first offset. -1: that batch is in none.
+    // The transaction of the newest batch, and its first offset, which is -1 if that batch is in
+    // none.
     struct broker_txn_id txn;
     int64_t txn_offset;
 
-    // Batches that are being stored. They have one epoch, and end in front of `pending_end`.
+    // Batches that are being stored. They have one epoch, and end before `pending_end`.
     uint32_t pending;
     int32_t pending_end;
     int16_t pending_epoch;
@@ -46,7 +47,8 @@ void broker_idempotents_clear(struct broker_idempotents *table);  // no batch is
 void broker_idempotents_judge(struct broker_idempotents *table, struct broker_sequenced *batch);
 void broker_idempotents_confirm(struct broker_idempotents *table,
                                 const struct broker_sequenced *batch, uint64_t now_ms);
-// The batch is not stored. It is its producer's newest one, or the later ones fail, too.
+// Takes back a pending batch that was not stored. It must be its producer's newest one, or the
+// later ones must fail, too.
 void broker_idempotents_recall(struct broker_idempotents *table,
                                const struct broker_sequenced *batch);
 // Takes a batch that was found in the log, whatever its numbers are.
@@ -59,7 +61,7 @@ void broker_idempotents_forget_idle(struct broker_idempotents *table, uint64_t s
 bool broker_idempotents_have(const struct broker_idempotents *table, int64_t id);
 size_t broker_idempotents_count(const struct broker_idempotents *table);
 
-// A snapshot has one number of a cursor for each producer with a stored batch (table.c).
+// A snapshot has one numeric cursor property for each producer with a stored batch (table.c).
 struct proto_ml_number *broker_idempotents_save(const struct broker_idempotents *table,
                                                 struct rt_arena *arena, size_t *count);
 // Returns false, and adds nothing, if the number is malformed or its producer is known.

@@ -27,7 +27,8 @@ static int64_t now_ms(const struct broker_topic *topic) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(topic->loop)) / RT_NS_PER_MS);
 }
 
-// Whether bookies fill up, and the topic may help them. The settings are known.
+// Whether bookies are filling up, and the topic may release ledgers to help them. The settings must
+// be known.
 static bool is_pressed(const struct broker_offload *self) {
     const struct broker_topic *topic = self->part.topic;
     return broker_pressure_is_high(topic->topics) &&
@@ -67,7 +68,7 @@ static void success_note(struct broker_offload *self, const struct offload_run *
     if (run->offloaded) self->success_ms = now_ms(self->part.topic);
 }
 
-// RT_EBUSY ends soon after the start of the cluster.
+// RT_EBUSY does not count as a failure, since it ends soon after the start of the cluster.
 static void cleaning_note(struct broker_offload *self, rt_err err) {
     self->is_clean = !err;
     if (err == RT_EBUSY) return;
@@ -169,7 +170,8 @@ const char *broker_offload_failure(const struct broker_topic *topic) {
     return waits ? self->failure : NULL;
 }
 
-// No further attempt may follow one that a crash has ended, for example if an operator began it.
+// Deletes what interrupted attempts have left. There may be no further attempt after a crash, for
+// example if an operator began the last one.
 static void leftovers_check(struct broker_offload *self) {
     const uint64_t now_ns = rt_loop_now(self->part.topic->loop);
     if (self->run || self->is_clean || now_ns < self->next_ns || now_ns < self->cleaning_ns) return;
@@ -229,7 +231,7 @@ static bool has_two_copies(const struct broker_topic *topic) {
     return false;
 }
 
-// Lowers `known` to the stored snapshot of the part, which may make a newer one for the next
+// Lowers `known` to the feature's stored snapshot; the feature may take a newer one for the next
 // release. Returns false while the snapshot is not known.
 static bool snapshot_ask(struct broker_topic *topic, const struct broker_part_kind *kind,
                          uint64_t *known) {
@@ -237,8 +239,8 @@ static bool snapshot_ask(struct broker_topic *topic, const struct broker_part_ki
     return !part || kind->limit_trim(part, known);
 }
 
-// The next owner of the topic replays what the stored snapshots of the producers lack, and these
-// producers wait for that.
+// Ledgers that the producers' stored snapshots do not cover stay on the bookies: the topic's next
+// owner replays them, and those producers wait for that.
 static void release_begin(struct managed_op *op, rt_err err) {
     struct topic_release *own = rt_container_of(op, struct topic_release, save);
     struct broker_topic *topic = own->self->part.topic;
@@ -347,7 +349,7 @@ static json_t *overrides(const struct broker_offload *self) {
     const struct broker_topic *topic = self->part.topic;
     json_t *record = NULL;
     if (managed_ledger_is_shadow(topic->log)) return json_incref(self->source_policies);
-    // Reading the topic's policies has logged an error.
+    // An invalid record was logged already, when the topic's policies were read.
     if (topic->overrides && rt_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
         return NULL;
     return record;
@@ -369,7 +371,7 @@ static void settings_take(struct broker_offload *self, struct rt_bytes space_rec
     const struct offload_layers layers = {
         .topic = policy, .space = record, .tenant = owner_name(topic, &full).tenant};
     self->settings = offload_settings_of(topic->topics->storage->context.offload, &layers);
-    // Producers wait for what is read while the topic is loaded.
+    // Reads prefer the bookies while the topic is loaded, since producers wait for them.
     managed_ledger_offload_by(topic->log, self->settings,
                               self->settings->prefers_bookies ||
                                   topic->state == BROKER_TOPIC_LOADING);

@@ -39,7 +39,7 @@ struct broker_offload {
     unsigned failures, cleaning_failures;  // in a row
     uint64_t next_ns;                      // after a failure
     char *failure;                    // its reason
-    // The same after a failure to delete what attempts have left.
+    // Like `next_ns`, after a failure to delete what attempts have left.
     uint64_t cleaning_ns;
     int64_t spare_attempt;  // of the last run
     bool starts_asked;      // once the present run has ended
@@ -55,9 +55,10 @@ struct broker_offload {
 struct broker_offload *broker_offload_of(const struct broker_topic *topic);
 // Returns why the last attempt has failed, while ledgers wait for the next one. Otherwise NULL.
 const char *broker_offload_failure(const struct broker_topic *topic);
-// Starts to offload all closed ledgers before that of the position, as an operator asks for it.
-// RT_EBUSY: such a run is not over. RT_EAGAIN: the policies of the namespace are not known.
-// RT_EUNSUPPORTED: the topic has no offload driver. RT_EACCESS: its Kafka configs forbid it.
+// Starts to offload all closed ledgers before that of the position, at an operator's request. Fails
+// with RT_EBUSY if such a run is under way, RT_EAGAIN if the namespace's policies are not known,
+// RT_EUNSUPPORTED if the topic has no offload driver, and RT_EACCESS if its Kafka configs forbid
+// it.
 rt_err broker_offload_start(struct broker_topic *topic, struct proto_ml_position until);
 
 #endif

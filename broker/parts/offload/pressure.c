@@ -40,7 +40,7 @@ static void change_log(const struct broker_pressure *self, const struct ledger_d
                 (int)disk->bookie.size, (const char *)disk->bookie.data, disk->used_percent);
 }
 
-// Judges the answers to the requests of the check before.
+// Evaluates the replies to the previous check's requests.
 static void check_fire(struct rt_timer *timer) {
     struct broker_pressure *self = rt_container_of(timer, struct broker_pressure, check);
     struct broker_topics *topics = self->common.topics;

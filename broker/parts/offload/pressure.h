@@ -25,7 +25,8 @@ void broker_pressure_stop(struct broker_common *common);
 struct broker_pressure *broker_pressure_of(const struct broker_topics *topics);
 bool broker_pressure_is_high(const struct broker_topics *topics);
 void broker_pressure_limit(struct broker_topics *topics, unsigned percent);  // 100: none
-// The bookies are asked only from the first call on, which says that a topic may have a store.
+// Called when a topic may have an offload store. The bookies are polled only from the first call
+// on.
 void broker_pressure_watch(struct broker_topics *topics);
 
 #endif

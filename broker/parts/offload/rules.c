@@ -4,7 +4,7 @@
 #include "broker/storage/log/managed_tiers.h"
 #include "broker/topic/log_rules.h"
 
-// A ledger is closed early if it takes this share of a disk. Smaller ones have to be old enough,
+// A ledger is closed early if it takes 1/DISK_SHARES of a disk. Smaller ones have to be old enough,
 // so that bookies that stay full do not multiply the ledgers of all topics.
 enum { DISK_SHARES = 200, LEDGER_BYTES_MIN = 1 << 20, LEDGER_AGE_MIN_MS = 10 * 60 * 1000 };
 
@@ -12,7 +12,7 @@ bool broker_offload_is_forbidden(const struct broker_topic *topic) {
     return broker_topic_log_configs(topic).tiering == BROKER_LOG_NOT_TIERED;
 }
 
-// A negative limit is none.
+// Returns the lower of two limits. A negative one means no limit.
 static int64_t limit_least(int64_t a, int64_t b) {
     if (a < 0) return b < 0 ? -1 : b;
     return b >= 0 && b < a ? b : a;

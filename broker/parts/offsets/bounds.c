@@ -76,7 +76,7 @@ static bool is_recovering(struct broker_topic *topic) {
     return false;
 }
 
-// If counted entries begin at the floor of a restore, the gap in front of them is part of the log.
+// If counted entries begin at the floor of a restore, the gap before them is part of the log.
 static int64_t first_offset_of(const struct broker_offsets *self) {
     const int64_t first = broker_segments_begin(&self->segments).offset;
     size_t count = 0;

@@ -10,15 +10,16 @@
 
 struct broker_offsets;
 
-// No message that ends behind `passed` has a chunk at or before `clear`. Both are ordinals.
+// No message that ends after `passed` has a chunk at or before `clear`. Both are ordinals.
 struct broker_lookback {
     uint64_t passed, clear;
     bool is_reading;
 };
 
-// Reads the entries behind `reach` up to `passed`, and trims the topic if that frees any.
+// Reads the entries after `reach` up to `passed`, and trims the topic if that frees any.
 void broker_lookback_start(struct broker_offsets *offsets, uint64_t reach, uint64_t passed);
-// Returns the ordinal up to which the messages that end behind `passed` need no entry; 0: unknown.
+// Returns the ordinal up to which the messages that end after `passed` need no entry, or 0 if that
+// is unknown.
 uint64_t broker_lookback_limit(const struct broker_offsets *offsets, uint64_t passed);
 
 #endif

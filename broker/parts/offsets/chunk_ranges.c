@@ -18,9 +18,9 @@
 enum {
     RANGES_MAX = 32,   // then two are joined
     OPEN_MS = 600000,  // a chunk range waits this long for the next chunk
-    // The chunk range of a copy waits while its origin is connected, as long as a Shared
-    // subscription does there. If the origin never returns, it waits as long as Kafka's default
-    // retention.
+    // The chunk range of a replicated message waits CONNECTED_MS while its origin is connected,
+    // like a Shared subscription there. If the origin never returns, it waits as long as Kafka's
+    // default retention.
     CONNECTED_MS = 3600000,
     COPY_OPEN_MS = 7 * 24 * 3600000
 };
@@ -64,7 +64,7 @@ static uint64_t last_of(const struct broker_offsets *self) {
     return broker_ledger_list_last(broker_offsets_spans(self));
 }
 
-// Returns the ordinal behind which the chunks lie of the messages that end behind `passed`.
+// Returns an ordinal after which lie all chunks of the messages that end after `passed`.
 static uint64_t reach_of(const struct broker_offsets *self, uint64_t passed) {
     const uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     return first > farthest_before(passed) ? first : farthest_before(passed);
@@ -92,7 +92,7 @@ static struct range union_of(struct range a, struct range b) {
                           .is_wide = true};
 }
 
-// Joins the two that make the shortest chunk range, closed ones if possible.
+// Merges the two chunk ranges whose union is shortest, closed ones if possible.
 static void nearest_join(struct broker_chunk_ranges *ranges) {
     size_t kept = 0, dropped = 1;
     uint64_t least = UINT64_MAX;
@@ -203,8 +203,8 @@ uint64_t broker_chunk_ranges_end(const struct broker_offsets *self, uint64_t ord
     return end < last_of(self) ? end : last_of(self);
 }
 
-// For a chunk whose message has no open chunk range of its own. If it was sent again, or comes
-// late, a closed one may be left.
+// Guesses where a message begins that has no open chunk range of its own. If its chunk was resent
+// or comes late, a closed range may be left.
 static uint64_t beginning_guess(struct broker_offsets *self, uint32_t key, uint64_t ordinal) {
     const struct range *found = NULL;
     for (size_t i = 0; i < count_of(self); i++) {
@@ -238,9 +238,9 @@ static bool is_given_up(const struct broker_topic *topic, uint64_t ordinal) {
     return false;
 }
 
-// Gives a chunk the open range that it lacks: it comes late, again, or to a new owner. Leaves
-// `*range` NULL if its first chunk is trimmed, may be hidden by the log start (cut_chunks.h), or
-// was given up by a subscription.
+// Opens the missing range for a chunk that comes late, is resent, or reaches a new owner. Leaves
+// `*range` NULL if the message's first chunk is trimmed, may be hidden by the log start
+// (cut_chunks.h), or was given up by a subscription.
 static enum broker_publish_decision range_recover(struct broker_offsets *self,
                                                   struct broker_publish *publish, uint32_t key,
                                                   struct range **range) {
@@ -272,7 +272,7 @@ enum broker_publish_decision broker_chunk_ranges_publish(struct broker_offsets *
     const struct broker_tied_chunk chunk = broker_tied_chunk_of_publish(publish);
     struct broker_chunk read;
     struct managed_stats log;
-    // Replicators and movers would repeat a refused chunk for ever.
+    // Copies are never refused: replicators and movers would retry a refused chunk for ever.
     if (!self->is_known || !chunk.key || chunk.is_copy) return BROKER_PUBLISH_CONTINUE;
     if (broker_chunk_read(publish->facts, &read) && read.message_bytes > CLIENT_BODY_MAX &&
         broker_topic_log_configs(publish->topic).compacts)

@@ -43,15 +43,15 @@ enum broker_publish_decision broker_chunk_ranges_publish(struct broker_offsets *
 // Notes a stored entry, before the segments include it.
 void broker_chunk_ranges_note(struct broker_offsets *self, struct broker_tied_chunk chunk,
                               uint64_t ordinal);
-// The entries behind `before` may have chunks that their owner has not recorded.
+// Notes that the entries after `before` may have chunks that their owner has not recorded.
 void broker_chunk_ranges_assume(struct broker_offsets *self, uint64_t before, bool has_copies);
 // If unnoted entries keep a ledger that ends at or before `passed`, reads them and trims the topic.
 // After a failed read the next call goes on.
 void broker_chunk_ranges_search(struct broker_offsets *self, uint64_t passed);
-// Returns the ordinal up to which the messages that end behind `passed` need no entry.
+// Returns the ordinal up to which the messages that end after `passed` need no entry.
 uint64_t broker_chunk_ranges_limit(const struct broker_offsets *self, uint64_t passed);
-// The same for a trimming, where retention keeps the entries behind `unretained`. Also gives up
-// the copies whose origin has had the time to send their rest.
+// Like broker_chunk_ranges_limit, for a trim in which retention keeps the entries after
+// `unretained`. Also gives up the copies whose origin has had the time to send their rest.
 uint64_t broker_chunk_ranges_trim(struct broker_offsets *self, uint64_t consumed,
                                   uint64_t unretained);
 // Whether the message of the chunk at this ordinal may get more chunks.
@@ -64,7 +64,7 @@ void broker_chunk_ranges_free(struct broker_offsets *self);
 
 // Appends the chunk ranges to the text of the frontier.
 void broker_chunk_ranges_write(struct broker_offsets *self, struct rt_buf *text);
-// Takes that whole text, while the topic is loaded.
+// Reads the chunk ranges from the frontier's whole text, while the topic is loaded.
 void broker_chunk_ranges_read(struct broker_offsets *self, struct rt_bytes text);
 
 #endif

@@ -215,7 +215,7 @@ static struct scan *scan_next(const struct broker_topic *topic, const struct sca
     return NULL;
 }
 
-// Returns NULL if the topic has no room for another scan.
+// Returns NULL if the topic cannot have another scan.
 static struct scan *scan_get(struct broker_topic *topic, struct broker_log_cut cut,
                              struct proto_ml_position position, bool uses_compacted) {
     struct scan *spare = NULL;

@@ -16,8 +16,9 @@ struct broker_log_cut {
     uint64_t ordinal;  // entries without a stamp are deleted up to this one
 };
 
-// For an entry below the log start. BROKER_DISPATCH_SEND: it is a chunk of a message that ends, or
-// may end, behind it. BROKER_DISPATCH_WAIT: that is not known yet, and the topic will be woken.
+// Decides about an entry below the log start. Returns BROKER_DISPATCH_SEND for a chunk of a message
+// that ends, or may end, after the log start. Returns BROKER_DISPATCH_WAIT if that is not known
+// yet; the topic will be woken.
 enum broker_dispatch_decision broker_cut_chunks_decision(
     const struct broker_subscription *subscription, struct broker_log_cut cut,
     const struct managed_entry *entry, const struct broker_entry_facts *facts);

@@ -9,7 +9,8 @@
 
 #define BROKER_OFFSET_JUMPS_KEY "geminga.offsetJumps"
 
-// The entry behind the last segment begins at this offset. Returns true if that is a new jump.
+// Notes that the entry after the last segment begins at this offset. Returns true if that is a new
+// jump.
 bool broker_jumps_note(struct broker_offsets *self, int64_t offset);
 void broker_jumps_write(const struct broker_offsets *self, struct rt_buf *text);
 // Stops at the first invalid jump.

@@ -7,9 +7,10 @@
 
 #include "broker/topic/topic.h"
 
-// Returns the lowest offset of a new message after a restore; 0: there was none.
+// Returns the lowest offset of a new message after a restore, or 0 if there was no restore.
 int64_t broker_leap_floor(const struct broker_topic *topic);
-// The same for entries without a stamp in this ledger; 0 if it is from before all restores.
+// Like broker_leap_floor, for entries without a stamp in this ledger. Returns 0 if the ledger is
+// from before all restores.
 int64_t broker_leap_floor_of_ledger(const struct broker_topic *topic, int64_t ledger);
 
 #endif

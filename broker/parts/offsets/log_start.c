@@ -26,13 +26,15 @@ uint64_t broker_offsets_last_deleted(const struct broker_topic *topic) {
                                                         : cut->begin.ordinal;
 }
 
-// A chunked message has the offset of its last chunk, which lies at least this far behind.
+// Returns how many chunks of the message follow this one. The message has the offset of its last
+// chunk, which is at least that much later.
 static uint32_t later_chunks_count(const struct broker_entry_facts *facts) {
     struct broker_chunk chunk;
     return broker_chunk_read(facts, &chunk) ? chunk.key.count - 1 - chunk.index : 0;
 }
 
-// The offset of an entry without a stamp is not at hand, so only its segment decides.
+// Returns how many of the entry's messages lie below `start`. The offset of an entry without a
+// stamp is not known, so only its segment decides.
 static uint32_t count_below(const struct broker_offsets *self, int64_t start,
                             const struct managed_entry *entry,
                             const struct broker_entry_facts *facts, uint32_t later) {

@@ -6,7 +6,7 @@
 
 #include "broker/topic/part.h"
 
-// Functions of the part.
+// The feature's callbacks.
 void broker_log_start_opened(struct broker_subscription *subscription);
 enum broker_dispatch_decision broker_log_start_sees(struct broker_subscription *subscription,
                                                     const struct managed_entry *entry,

@@ -94,7 +94,8 @@ static void origin_put_at_end(struct broker_offsets *self) {
     const struct broker_topic *topic = self->part.topic;
     struct broker_offset_point end = {broker_ledger_list_last(broker_offsets_spans(self)),
                                       BROKER_OFFSETS_WIDE_GAP};
-    // A lost history may have counted back from the same offset, and gone on behind it.
+    // Adds the floor, since a lost history may have counted back from the same offset, and
+    // continued after it.
     end.offset += broker_leap_floor(topic);
     broker_segments_fini(&self->segments);
     self->segments.end = end;
@@ -125,8 +126,8 @@ static void on_timeout(struct rt_timer *timer) {
     rt_timer_after(&self->timer, 0);
 }
 
-// STEPS: count the entries behind the last segment, record the result, begin to stamp, and count
-// the entries in front of the first segment.
+// STEPS: count the entries after the last segment, record the result, begin to stamp, and count the
+// entries before the first segment.
 
 static void publishes_release(struct broker_offsets *self) {
     if (!self->holds_publishes) return;
@@ -202,8 +203,8 @@ static void stamping_begin(struct broker_offsets *self) {
     broker_topic_wake(topic);
 }
 
-// Entries behind the last segment are trimmed only by a truncation, or by the source of a shadow
-// topic. Clients may know their offsets.
+// Entries after the last segment are trimmed only by a truncation, or by the source of a shadow
+// topic. Clients may know their offsets, so a gap is left.
 static void trimmed_skip(struct broker_offsets *self) {
     uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
     broker_offsets_forget_trimmed(self);
@@ -263,8 +264,8 @@ static void on_page_done(void *context, rt_err err) {
     step_soon(self);
 }
 
-// The summary has the bounds of the page, so only readers of its entries need more, and they
-// get the error themselves. The next trim tries again.
+// After an error the next trim retries. The summary has the page's bounds, so only readers of its
+// entries need more, and they get the error themselves.
 static void on_refined(void *context, rt_err err) {
     struct broker_offsets *self = context;
     if (err) self->refine_ns = rt_loop_now(self->part.topic->loop) + REFINE_MS * RT_NS_PER_MS;
@@ -509,7 +510,7 @@ static uint64_t last_expired(const struct broker_offsets *self) {
     uint64_t last = 0;
     for (size_t i = 0; retention_ms >= 0 && i < self->segments.count; i++) {
         const struct broker_segment *segment = &self->segments.items[i];
-        // Counted entries are of other protocols, or lost.
+        // Counted entries never expire by timestamp: they are of other protocols, or lost.
         if (segment->is_counted || segment->timestamp_bound <= 0 ||
             now_ms - segment->timestamp_bound <= retention_ms)
             break;
@@ -518,7 +519,8 @@ static uint64_t last_expired(const struct broker_offsets *self) {
     return last;
 }
 
-// Only closed ledgers are deleted. One that a cursor still needs is left open.
+// Closes the current ledger if it has expired, since only closed ledgers are deleted. One that a
+// cursor still needs is left open.
 static void expired_ledger_close(const struct broker_offsets *self, uint64_t consumed) {
     const uint64_t end = self->segments.end.ordinal;
     if (self->segments.count && consumed >= end && last_expired(self) == end &&
@@ -606,7 +608,8 @@ static bool offsets_save(struct broker_part *part, struct managed_op *op,
     struct truncation_save *truncation = RT_NEW(struct truncation_save);
     *truncation = (struct truncation_save){
         .save = {.releases_all = true, .done = on_truncation_saved}, .op = op, .done = done};
-    // The compacted ledger stays, and would bring values back that the log had replaced.
+    // Raises the log start too: the compacted ledger stays, and would bring back values that the
+    // log had replaced.
     if (broker_compaction_replaces_log(part->topic) ||
         broker_topic_log_configs(part->topic).compacts)
         truncation->save.deleted_below = self->segments.end.offset;

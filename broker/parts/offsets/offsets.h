@@ -13,14 +13,14 @@
 // Gives offsets to a persistent topic that is ready. Returns true if each entry that is published
 // from now on gets its offset. If not, broker_topic_admit(), broker_topic_resume() and
 // broker_topic_wake() are called when that has changed. It may be called from any function of a
-// part.
+// feature.
 bool broker_offsets_require(struct broker_topic *topic);
 // Returns false if they are not known yet. `stable` may lag until the topic is woken.
 bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_bounds *bounds);
 // Whether an old entry that has not been counted yet may have this offset. The bounds are known.
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset);
-// After a recovery the lost history may have given out the offsets from the end up to this floor,
-// and new messages get none of them. 0: there is none.
+// Returns the floor of a recovery, or 0 if there is none. The lost history may have given out the
+// offsets from the end up to this floor, so new messages get none of them.
 int64_t broker_offsets_floor(const struct broker_topic *topic);
 // Returns how many offsets lie between these two, without those that the topic has jumped over.
 int64_t broker_offsets_between(const struct broker_topic *topic, int64_t from, int64_t to);
@@ -36,8 +36,8 @@ uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts);
 
-// Returns the ordinal up to which the entries lie below that log start; 0: none. It reads no entry,
-// so it is too low if batches or a gap follow the log start in its segment.
+// Returns the ordinal up to which the entries lie below that log start, or 0. It reads no entry, so
+// the result is too low if batches or a gap follow the log start in its segment.
 uint64_t broker_offsets_last_deleted(const struct broker_topic *topic);
 
 // Binds a durable subscription to the present log start. That happens by itself unless it is
@@ -48,7 +48,8 @@ void broker_offsets_bind_to_start(struct broker_subscription *subscription);
 // read the object store before it gives new ones.
 void broker_offsets_note_offload(struct broker_topic *topic);
 
-// Owned by the caller. It gives offsets to the topic, which must be ready, and holds it.
+// A query about offsets, owned by the caller. It gives offsets to the topic, which must be ready,
+// and holds the topic.
 struct broker_offset_query {
     struct broker_offset_question question;
     // Runs once, in a later turn. The topic may have begun to close only if there is an error.
@@ -64,13 +65,14 @@ struct broker_offset_query {
 void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query);
 
 // For a feature that reads the log in order, markers included. Returns the offset of the entry's
-// first message, with or without a stamp, and moves `*next` behind the entry. `*next` begins as the
-// answer to BROKER_OFFSET_BEHIND_POSITION for the entry in front of the first.
+// first message, with or without a stamp, and moves `*next` past the entry. `*next` begins as the
+// result of BROKER_OFFSET_BEHIND_POSITION for the entry before the first.
 int64_t broker_offsets_count_entry(const struct broker_topic *topic, uint64_t ordinal,
                                    const struct broker_entry_facts *facts, int64_t *next);
 
-// For a marker that a feature appends to the log itself. Stamps the encoded entry, if the topic has
-// offsets, and returns the offset behind it; else -1. The second call follows when it is stored.
+// For a marker that a feature appends to the log itself. If the topic has offsets, stamps the
+// encoded entry and returns the offset after it; otherwise returns -1. Call
+// broker_offsets_marker_stored once it is stored.
 int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *entry);
 void broker_offsets_marker_stored(struct broker_topic *topic, int64_t end, uint64_t ordinal);
 

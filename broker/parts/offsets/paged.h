@@ -14,7 +14,8 @@
 // Removes the segments of trimmed ledgers.
 void broker_offsets_forget_trimmed(struct broker_offsets *self);
 
-// Replaces a summary. RT_OK: it is replaced or trimmed, or the caller has to try again.
+// Replaces a page's summary by its segments. After RT_OK it is replaced or trimmed, or the caller
+// has to try again.
 typedef void broker_refined_fn(void *context, rt_err err);
 void broker_offsets_refine(struct broker_offsets *self, const struct broker_segment *summary,
                            broker_refined_fn *done, void *context);

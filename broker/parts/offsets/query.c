@@ -1,4 +1,4 @@
-// Answers the questions of question.h.
+// Serves the requests of question.h.
 #include "broker/config/log_origin.h"
 #include "broker/forms/records.h"
 #include "broker/parts/offsets/paged.h"
@@ -11,7 +11,7 @@
 #include "broker/topic/search.h"
 #include "broker/types/expansion_limit.h"
 
-// A search is given up when its client has done so, or the repeated ones would pile up.
+// A search is given up once its client has timed out, or the retried ones would pile up.
 enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };
 enum { VISITS_MAX = 100 };  // so many entries without a record count as one
 enum { RECHECK_BYTES_MAX = 4 << 20, RECORD_STEP_BYTES = 16 << 10 };
@@ -125,8 +125,8 @@ static void rough_position_find(void *inquiry, rt_err err) {
 
 // THE NEXT RECORD
 
-// Returns the offset of the entry's first record from `least` on; -1: it has none. Only a chunk or
-// a compacted batch has offsets without records, so other entries are not expanded.
+// Returns the offset of the entry's first record from `least` on, or -1 if it has none. Only a
+// chunk or a compacted batch has offsets without records, so other entries are not expanded.
 static int64_t first_record_of(struct inquiry *self, const struct broker_walked_entry *entry,
                                int64_t least) {
     struct broker_records records;
@@ -229,10 +229,10 @@ static void publish_time_check(struct inquiry *self, const struct broker_walked_
     self->is_found = true;
 }
 
-// Bisection ends too late if it meets an old publish time: a late copy, or a slow clock. So the
-// entries in front of its result are checked, from where the bounds of timestamps reach the time.
-// Those are event times, which may mean anything, so this has a budget. An entry from the future
-// does not count, or each search would end there.
+// Rechecks the entries before the result of a bisection, which ends too late if it meets an old
+// publish time, as from a late copy or a slow clock. The check starts where the timestamp bounds
+// reach the time. Those are event times, which may mean anything, so it has a budget. An entry from
+// the future is ignored, or each search would end there.
 static void publish_time_recheck(struct inquiry *self, const struct broker_walked_entry *entry) {
     const int64_t found = self->query->answer.offset;
     if ((found >= 0 && entry->offset >= found) || self->rechecked_bytes > RECHECK_BYTES_MAX)
@@ -367,7 +367,7 @@ static void record_write(struct inquiry *self) {
     broker_offsets_save_start(self->offsets, &self->save);
 }
 
-// An offset behind the end is refused after a write, which shows that the end is not stale.
+// An offset beyond the end is refused only after a write, which shows that the end is not stale.
 static void start_raise(struct inquiry *self, int64_t offset) {
     struct broker_offset_answer *answer = &self->query->answer;
     if (offset == -1) offset = answer->bounds.end;

@@ -1,4 +1,4 @@
-// What can be asked about the offsets of a topic, and the answer. Pure.
+// The queries about the offsets of a topic, and their result. Pure.
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_QUESTION_H
 #define GEMINGA_BROKER_PARTS_OFFSETS_QUESTION_H
 
@@ -22,12 +22,12 @@ enum broker_offset_subject {
     BROKER_OFFSET_END,    // `offset` is bounds.stable, or with reads_uncommitted bounds.end
     // `offset` is bounds.end, after a write has shown that no other broker has opened the topic.
     BROKER_OFFSET_CONFIRMED_END,
-    // The last entry whose messages all have a lower offset than `value`, which is the mark-delete
-    // position of a subscription that goes on there. A value outside of the log counts as its start
-    // or end. Answers `position` and `ordinal`. No message behind them has a lower offset than
+    // Finds the last entry whose messages all have a lower offset than `value`, which is the
+    // mark-delete position of a subscription that resumes there. A value outside of the log counts
+    // as its start or end. Sets `position` and `ordinal`. No later message has a lower offset than
     // `offset`.
     BROKER_OFFSET_TO_POSITION,
-    // `offset` is the one behind the entry at `position`, such as a mark-delete position.
+    // `offset` is the one after the entry at `position`, such as a mark-delete position.
     BROKER_OFFSET_BEHIND_POSITION,
     // The first record whose timestamp is at least `value`, or the first with the largest
     // timestamp. Answers `offset` and `timestamp`; both are -1 if there is none.
@@ -42,9 +42,9 @@ enum broker_offset_subject {
     // `offset` is the number of offsets from `value` to bounds.end, without jumps.
     BROKER_OFFSET_LAG,
     // No record has an offset from `value` to before `offset`. Markers, and what was aborted or
-    // compacted away, are no records; what DeleteRecords has deleted still is. If `messages` of the
-    // query is 0, the search has paused or reached the end. If not, a record is or may have been at
-    // `offset`. Only the topic's own broker can ask it.
+    // compacted away, are not records; what DeleteRecords has deleted still is. If the query's
+    // `messages` is 0, the search has paused or reached the end. Otherwise a record is or may have
+    // been at `offset`. Only the topic's own broker can make this query.
     BROKER_OFFSET_NEXT_RECORD
 };
 
@@ -59,12 +59,13 @@ struct broker_offset_question {
     // For BROKER_OFFSET_TO_POSITION without `avoids_store`: the log begins with its oldest entry,
     // although DeleteRecords may have deleted the records of that.
     bool finds_deleted;
-    // For BROKER_OFFSET_BEHIND_POSITION: `timestamp` is when the next entry was published that is
-    // no marker and was not aborted; -1: there is none.
+    // For BROKER_OFFSET_BEHIND_POSITION: `timestamp` is the publish time of the next entry that is
+    // no marker and was not aborted, or -1 if there is none.
     bool dates_next_record;
     // For BROKER_OFFSET_AT_TIME: the publish time of entries counts, as in broker_search_time().
     bool by_publish_time;
-    // With that: no reader starts there, so it may pass entries whose times are out of order.
+    // With `by_publish_time`: no reader starts at the result, so the search may skip entries whose
+    // times are out of order.
     bool only_bisects;
 };
 

@@ -67,7 +67,7 @@ static void summaries_read(struct broker_offsets *self) {
     }
 }
 
-// Segments that are missing or invalid are found again by a survey.
+// Segments that are missing or invalid are found again by a scan (survey.h).
 static void segments_read(struct broker_offsets *self, const struct proto_ml_info *info,
                           struct broker_offset_point end) {
     struct broker_segments *segments = &self->segments;

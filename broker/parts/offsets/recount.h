@@ -15,9 +15,9 @@
 uint64_t broker_offsets_last_lost(const struct broker_topic *topic, const struct managed_read *read,
                                   rt_err err);
 
-// Without an error, `next` lies in front of the next readable entry, or is the segment's end.
+// On success, `next` lies before the next readable entry, or is the segment's end.
 typedef void broker_recount_done_fn(void *context, rt_err err, struct broker_offset_point next);
-// `loss` has the ordinal of the last lost entry, and the offset in front of the first one. Returns
+// `loss` has the ordinal of the last lost entry, and the offset before the first one. Returns
 // false, and calls nothing, if the next entry needs no count. The caller holds the topic.
 bool broker_offsets_recount(struct broker_topic *topic, struct broker_offset_point loss,
                             broker_recount_done_fn *done, void *context);

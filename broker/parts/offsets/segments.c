@@ -108,7 +108,7 @@ uint64_t broker_segments_last_below(const struct broker_segments *segments, int6
 
 // THE TOPIC'S RECORD
 
-// Reads a decimal number within these limits, and the character behind it.
+// Reads a decimal number within these limits, and the delimiter after it.
 static int64_t number_read(struct rt_reader *r, int64_t min, int64_t max, uint8_t delimiter) {
     int64_t value = 0;
     size_t digits = 0;

@@ -51,7 +51,7 @@ void broker_segments_replace(struct broker_segments *segments, size_t index,
                              const struct broker_segments *finer);
 // Removes the segments up to this ordinal.
 void broker_segments_trim(struct broker_segments *segments, uint64_t ordinal);
-// Returns the index of the first segment that ends behind both members of `point`, or `count`.
+// Returns the index of the first segment that ends after both members of `point`, or `count`.
 size_t broker_segments_find(const struct broker_segments *segments,
                             struct broker_offset_point point);
 // Returns the last ordinal of the segments that lie wholly below this offset; 0: there is none.

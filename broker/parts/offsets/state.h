@@ -11,7 +11,8 @@
 #include "broker/topic/entry.h"
 #include "broker/topic/topic.h"
 
-// Offsets that are left out where an unknown number of entries is gone, or lies uncounted.
+// The number of offsets that are skipped where an unknown number of entries is gone or not counted
+// yet.
 #define BROKER_OFFSETS_WIDE_GAP (INT64_C(1) << 40)
 
 enum { BROKER_ENTRY_OFFSETS_MAX = 1 << 24, BROKER_OFFSET_MARKS = 8 };
@@ -40,7 +41,8 @@ struct broker_offsets {
     uint64_t trimmable;    // the record suffices without the entries up to this ordinal
     struct broker_offsets_save *save;  // NULL: none is under way, but perhaps those of queries
     uint64_t saved_ns;                 // when the last of those began
-    // The next owner would not arrive at the same offsets. No client learns them until it would.
+    // Set while the next owner would not compute the same offsets. No client learns them until it
+    // would.
     bool is_unrecorded;
     bool wants_save, trims_after_save;
 
@@ -73,7 +75,7 @@ struct broker_offsets {
     } windows[2];
     unsigned window;
 
-    // In front of the oldest open transaction, as last found (bounds.c).
+    // The point before the oldest open transaction, as last found (bounds.c).
     bool has_stable;
     struct broker_offset_point stable;
     struct broker_stable_search *stable_search;  // NULL: none is under way
@@ -100,13 +102,13 @@ static inline const struct broker_ledger_list *broker_offsets_spans(
     return managed_ledger_spans(self->part.topic->log);
 }
 
-// Whether the log has entries in front of the first segment.
+// Whether the log has entries before the first segment.
 static inline bool broker_offsets_lack_start(const struct broker_offsets *self) {
     return broker_segments_begin(&self->segments).ordinal >
            broker_ledger_list_first(broker_offsets_spans(self));
 }
 
-// Returns the ordinal in front of the oldest open transaction, or else of the last known entry.
+// Returns the ordinal before the oldest open transaction, or else that of the last known entry.
 static inline uint64_t broker_offsets_last_stable(const struct broker_offsets *self) {
     uint64_t readable = broker_topic_last_readable(self->part.topic);
     return readable < self->segments.end.ordinal ? readable : self->segments.end.ordinal;

@@ -13,7 +13,7 @@
 
 enum {
     // A reader that begins within counted entries reads from the start of their segment. Each
-    // segment takes room in the topic's record, so their size and number have limits.
+    // segment takes space in the topic's record, so their size and number have limits.
     SEGMENT_BYTES_MIN = 4 << 20,
     LEDGER_SEGMENTS_MAX = 8,
     TOPIC_EXTRA_SEGMENTS_MAX = 512
@@ -37,7 +37,8 @@ struct broker_offset_survey {
 };
 
 int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts) {
-    // This runs on the event loop for each batch. A larger one counts with its time of publishing.
+    // Limits the expansion, since this runs on the event loop for each batch. A larger batch counts
+    // with its publish time.
     struct broker_form_scratch scratch = {.pulsar_plain_max = 16 << 20};
     int64_t timestamp = broker_form_max_timestamp(&scratch, &facts->parts);
     broker_form_scratch_fini(&scratch);
@@ -48,7 +49,7 @@ static struct broker_offset_survey *survey_of(struct managed_scan *scan) {
     return rt_container_of(scan, struct broker_offset_survey, scan);
 }
 
-// Whether the survey is abandoned, the topic closes, or the ledger was trimmed.
+// Whether the scan is abandoned, the topic closes, or the ledger was trimmed.
 static bool is_obsolete(const struct broker_offset_survey *self) {
     return !self->done || self->offsets->part.topic->state == BROKER_TOPIC_CLOSING ||
            !broker_ledger_list_find(broker_offsets_spans(self->offsets), self->ledger);
@@ -77,7 +78,7 @@ static void survey_end(struct broker_offset_survey *self, rt_err err) {
     broker_topic_drop(offsets->part.topic);
 }
 
-// The next entry has a stamp with this offset, which outweighs what was assumed so far.
+// Called when the next entry has a stamp with this offset, which overrides what was assumed so far.
 static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
     if (self->is_floating) broker_segments_shift(self->into, offset - self->into->end.offset);
     self->is_floating = false;
@@ -119,7 +120,7 @@ static void entry_count(struct managed_scan *scan, const struct managed_entry *e
                                         .end = {entry->ordinal, end},
                                         .timestamp_bound = bound,
                                         .is_counted = !has_stamp};
-    // A gap can only lie at the end of a segment, and an earlier survey may have left one.
+    // A gap can only lie at the end of a segment, and an earlier scan may have left one.
     broker_segments_extend(self->into, more,
                            is_full || has_leaped || self->follows_loss || !self->segment_entries);
     if (is_full) self->segment_bytes = self->segment_entries = 0;

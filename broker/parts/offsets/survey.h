@@ -8,14 +8,14 @@
 
 #include "broker/parts/offsets/state.h"
 
-// After an error the caller starts another survey later. RT_EAGAIN: entries have to be counted, for
-// which the load of the topic must not wait. The topic is held during the call.
+// After an error the caller starts another scan later. RT_EAGAIN means that entries have to be
+// counted, for which the topic's load must not wait. The topic is held during the call.
 typedef void broker_survey_done_fn(struct broker_offsets *self, rt_err err);
 
-// The log must have an entry behind the last segment, or in front of the first one.
+// The log must have an entry after the last segment (newer), or before the first one (older).
 void broker_offsets_survey_newer(struct broker_offsets *self, broker_survey_done_fn *done);
 void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done_fn *done);
-// The survey under way, if there is one, changes nothing more and does not call `done`.
+// The scan under way, if there is one, changes nothing more and does not call `done`.
 void broker_offsets_survey_abandon(struct broker_offsets *self);
 
 // Returns the latest timestamp of the entry's records, or -1.

@@ -2,7 +2,7 @@
 
 #include "broker/storage/log/managed_tiers.h"
 
-// Returns the offset behind the ledger that ends at this ordinal, but at least the log start.
+// Returns the offset after the ledger that ends at this ordinal, but at least the log start.
 static int64_t offset_behind(const struct broker_offsets *self, uint64_t ordinal, int64_t start) {
     const struct broker_segments *segments = &self->segments;
     if (ordinal <= broker_ledger_list_first(broker_offsets_spans(self))) return start;

@@ -6,9 +6,9 @@
 
 struct broker_publish;
 
-// Retention must not go by a timestamp that is missing, nor by one of another protocol, where it
-// may mean anything, nor by that of a copy, which may overtake a longer retention. The arrival
-// takes its place. That slows searches by time down, so a recent timestamp stays.
+// Returns the entry's timestamp, or its arrival time if the timestamp is missing, is of another
+// protocol, where it may mean anything, or is that of a copy, which may overtake a longer
+// retention. The arrival time slows searches by time down, so a recent timestamp is kept.
 int64_t broker_timestamp_bound(const struct broker_publish *publish);
 
 #endif

@@ -172,7 +172,7 @@ static void on_probed(struct managed_read *read, rt_err err) {
     step_end(step, RT_OK);
 }
 
-// RT_ECANCELED: the visitor stops in front of the entry.
+// Returns RT_ECANCELED if the visitor stops before the entry.
 static rt_err entry_visit(struct broker_walk_read *step, const struct managed_entry *stored) {
     struct broker_offset_walk *walk = step->walk;
     struct broker_walked_entry entry = {.stored = stored, .behind = walk->place};
@@ -245,8 +245,8 @@ static void marks_apply(struct broker_offset_walk *walk, const struct broker_off
     }
 }
 
-// Moves the place into the next segment that may have a wanted entry behind the ordinal `passed`,
-// and returns that. NULL: there is none.
+// Moves the place into the next segment that may have a wanted entry after the ordinal `passed`,
+// and returns that segment, or NULL if there is none.
 static const struct broker_segment *segment_enter(struct broker_offset_walk *walk,
                                                   uint64_t passed) {
     struct broker_offsets *offsets = broker_offsets_of(walk->topic);
@@ -295,8 +295,8 @@ static bool compacted_enter(struct broker_offset_walk *walk,
     return false;
 }
 
-// Returns the entry that the search looks at next; 0: it has ended. Every second probe halves the
-// range, in case the batches differ much in size.
+// Returns the entry that the search looks at next, or 0 if it has ended. Every second probe halves
+// the range, in case the batches differ much in size.
 static uint64_t probe_choose(struct broker_offset_walk *walk) {
     struct broker_offset_point low = walk->place.point, high = walk->high;
     bool seeks_time = walk->timestamp_min && walk->place.compacted_ledger == IN_LOG;
@@ -313,8 +313,8 @@ static uint64_t probe_choose(struct broker_offset_walk *walk) {
     return low.ordinal + (skipped < entries ? skipped + 1 : entries);
 }
 
-// A bookie reads ahead by the count that it is asked for. With many partitions, its cache drops
-// what lies beyond the size before the next read comes.
+// Estimates how many entries fit into `size`. A bookie reads ahead by the requested count, and with
+// many partitions its cache drops the excess before the next read comes.
 static unsigned count_estimate(const struct broker_offset_walk *walk, size_t size, uint64_t left) {
     uint64_t count = walk->entry_bytes ? size / walk->entry_bytes : FIRST_READ_COUNT;
     if (count > READ_COUNT_MAX) count = READ_COUNT_MAX;

@@ -25,12 +25,12 @@ struct broker_offset_walk {
     int64_t timestamp_min;  // entries with earlier records only may be left out; 0: none is
     bool reads_compacted;   // up to the end of the last compaction, it reads the compacted ledger
     bool is_shared;         // as in struct managed_read
-    // Returns false to stop in front of the entry, which the next step visits again.
+    // Returns false to stop before the entry, which the next step visits again.
     bool (*visit)(struct broker_offset_walk *walk, const struct broker_walked_entry *entry);
     // Ends a step. An error says nothing about the entries, and the step may be repeated.
     void (*done)(struct broker_offset_walk *walk, rt_err err);
-    // Where it goes on. A caller that changes `from` between steps clears it, or sets a place that
-    // does not lie behind `from`.
+    // Where the walk continues. A caller that changes `from` between steps clears it, or sets a
+    // place that does not lie after `from`.
     struct broker_walk_place place;
 
     // Private from here.
@@ -57,8 +57,8 @@ void broker_offset_walk_mark(const struct broker_offset_walk *walk);
 
 // Whether readers by offset get the compacted ledger in place of the older part of the log.
 bool broker_offsets_are_compacted(const struct broker_topic *topic);
-// For reading backwards from a place in the log. Returns whether compacted entries stand for the
-// log up to the ordinal `horizon`, and the place behind the last of them.
+// For reading backwards from a place in the log. Returns whether compacted entries replace the log
+// up to the ordinal `horizon`, and sets `end` to the place after the last of them.
 bool broker_walk_place_follows_compacted(const struct broker_topic *topic,
                                          const struct broker_walk_place *place, uint64_t *horizon,
                                          struct broker_walk_place *end);

@@ -76,7 +76,8 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     self->found.offset = broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : -1;
 }
 
-// Returns false if all entries have been searched. The first ranges are short: chunks are large.
+// Moves to the next earlier range. Returns false if all entries have been searched. The first
+// ranges are short, since chunks are large.
 static bool range_recede(struct chunk_check *self) {
     if (self->first <= self->begin) return false;
     self->step = 2 * self->step < STEP_MAX ? 2 * self->step : STEP_MAX;
@@ -135,7 +136,7 @@ enum broker_publish_decision chunk_check_postpone(struct chunk_check *self) {
 // Returns false if the log has no entry that could be the wanted chunk.
 static bool search_begin(struct chunk_check *self, struct broker_chunk wanted,
                          const struct broker_publish *publish) {
-    // That one may still be being stored.
+    // The wanted chunk may still be on its way to the log.
     if (self->is_searching || publish->producer->publishes.next != &publish->link) {
         (void)chunk_check_postpone(self);
         return true;

@@ -11,7 +11,8 @@
 struct chunk_check;
 
 struct chunk_check *chunk_check_new(struct broker_topic *topic);
-// Decides about a client's chunk. It waits while the log is searched for the chunk before it.
+// Decides about a client's chunk. The publish waits while the log is searched for the previous
+// chunk.
 enum broker_publish_decision chunk_check_publish(struct chunk_check *self,
                                                  struct broker_publish *publish);
 
@@ -20,11 +21,12 @@ struct chunk_check_first {
     int64_t offset;    // -1: it has no stamp
     bool has_end;      // a last chunk of its message follows it
 };
-// Finds the latest first chunk of the message of a later chunk, which may be trimmed since. Returns
-// false if the publish has to wait for the search. A check serves this or chunk_check_publish().
+// For a later chunk, finds the latest first chunk of its message, which may have been trimmed
+// since. Returns false if the publish has to wait for the search. One chunk_check serves either
+// this or chunk_check_publish().
 bool chunk_check_find_first(struct chunk_check *self, const struct broker_publish *publish,
                             struct chunk_check_first *first);
-// A first chunk is published, so what was found for its message no longer holds.
+// Called when a first chunk is published. What was found for its message no longer holds.
 void chunk_check_begin_anew(struct chunk_check *self, const struct broker_publish *publish);
 // Makes the topic offer its waiting publishes again soon. Returns BROKER_PUBLISH_WAIT.
 enum broker_publish_decision chunk_check_postpone(struct chunk_check *self);

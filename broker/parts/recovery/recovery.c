@@ -9,7 +9,7 @@
 // producer's clock is wrong.
 enum { CLOCK_DOUBT_MS = 24 * 3600 * 1000 };
 
-// THE RECORD. A cluster without one has neither this state nor a part on its topics.
+// THE RECORD. A cluster without one has neither this state nor this feature on its topics.
 
 struct loop_recovery {
     struct broker_common common;
@@ -50,7 +50,8 @@ static void before_producer_add(struct broker_topic *topic,
     broker_part_add(topic, &self->part, &broker_part_recovery);
 }
 
-// Replicators and movers would repeat a refused chunk for ever, and their sources keep the message.
+// Only clients' chunks are checked: replicators and movers would resend a refused chunk for ever,
+// and their sources keep the message.
 static bool is_from_client(const struct broker_publish *publish) {
     return !publish->facts->is_replicated && !managed_ledger_is_shadow(publish->topic->log) &&
            !rt_bytes_starts_with(publish->producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));

@@ -18,7 +18,7 @@ static const char *copy(struct rt_arena *arena, const char *text) {
     return text && *text ? rt_arena_text(arena, rt_bytes_of(text)) : NULL;
 }
 
-// The value of the record, or that of the configuration.
+// Returns the record's value, or else the configured one.
 static const char *either(const json_t *record, const char *member, const char *configured,
                           struct rt_arena *arena) {
     const char *text = text_of(record, member, arena);
@@ -117,8 +117,8 @@ rt_err replication_cluster_data_read(struct rt_bytes record, const struct broker
 
 // THE BROKER'S OWN CLUSTER
 
-// A client gives up a silent connection after at most two of these intervals. That leaves time to
-// send again within the 30 s that a publish or a request may take.
+// A client gives up a silent connection after at most two keep-alive intervals. That leaves time to
+// resend within the 30 s that a publish or a request may take.
 enum { OWN_KEEP_ALIVE_MS = 10000 };
 
 void replication_cluster_data_log_in(struct replication_cluster_data *data,
@@ -144,8 +144,8 @@ rt_err replication_cluster_data_own(const char *url, const char *url_tls,
     return err;
 }
 
-// By the method "none", a broker that does not know the secret still takes the certificate or gives
-// the anonymous role.
+// With the authentication method "none", a broker that does not know the secret still accepts the
+// certificate or gives the anonymous role.
 struct client_options replication_own_client_options(const struct replication_cluster_data *data) {
     return (struct client_options){.service_url = data->service_url,
                                    .only_address = data->only_address,

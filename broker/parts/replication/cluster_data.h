@@ -24,7 +24,7 @@ struct replication_cluster_data {
     struct rt_tls tls;
 };
 
-// `config` may be NULL. RT_EINVAL: the record is damaged, has no address, or names an
+// `config` may be NULL. Fails with RT_EINVAL if the record is damaged, has no address, or names an
 // authentication plugin that this broker does not have; `why` says which.
 rt_err replication_cluster_data_read(struct rt_bytes record, const struct broker_config *config,
                                      struct rt_arena *arena, struct replication_cluster_data *data,

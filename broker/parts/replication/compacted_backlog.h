@@ -9,7 +9,7 @@
 
 #include "broker/topic/topic.h"
 
-// A cursor with this number has such a backlog. -1: nothing of it is confirmed.
+// A cursor with this number has such a backlog. The value -1 means that none of it is confirmed.
 #define REPLICATION_COMPACTED_LEDGER "geminga.sentCompactedLedger"
 
 struct replication_compacted_backlog {
@@ -19,7 +19,8 @@ struct replication_compacted_backlog {
     struct proto_ml_position read;       // the last message that was read; ledger -1: none
 };
 
-// `restarts`: the cursor was reset. If it is at the beginning, the backlog is owed again.
+// `restarts` means that the cursor was reset. If it is at the beginning, the backlog has to be sent
+// again.
 void replication_compacted_open(struct replication_compacted_backlog *self,
                                 struct broker_subscription *cursor, bool restarts);
 void replication_compacted_confirm(struct replication_compacted_backlog *self,
@@ -28,7 +29,8 @@ void replication_compacted_confirm(struct replication_compacted_backlog *self,
 void replication_compacted_close(struct replication_compacted_backlog *self,
                                  struct broker_subscription *cursor);
 
-// Starts a read. RT_ENOTFOUND: all has been read. RT_EAGAIN: the compacted ledger is not open.
+// Starts a read. Fails with RT_ENOTFOUND if all has been read, and with RT_EAGAIN if the compacted
+// ledger is not open.
 rt_err replication_compacted_read(const struct replication_compacted_backlog *self,
                                   const struct broker_subscription *cursor,
                                   struct managed_read *read, managed_read_done_fn *done);

@@ -15,11 +15,12 @@
 
 void replication_doubt_store(struct managed_cursor *cursor, bool doubts,
                              struct proto_ml_position confirmed);
-// The last message that the other cluster has confirmed. Unchanged if the cursor names none.
+// Loads the last message that the other cluster has confirmed. Leaves `confirmed` unchanged if the
+// cursor names none.
 void replication_confirmed_load(const struct managed_cursor *cursor,
                                 struct proto_ml_position *confirmed);
-// Returns the last confirmed or unanswered message; ledger -1: there is none. This log has had the
-// messages up to there, also if they are trimmed.
+// Returns the last confirmed or unanswered message, with ledger -1 if there is none. This log has
+// had all messages up to there, even if they are trimmed now.
 struct proto_ml_position replication_last_offered(const struct managed_cursor *cursor);
 bool replication_doubt_is_stored(const struct managed_cursor *cursor);
 

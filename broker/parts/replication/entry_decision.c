@@ -21,7 +21,8 @@ static bool is_expired(const struct broker_replicator *self,
            facts->publish_ms + ttl_ms < broker_stats_now_ms(self->topic->topics);
 }
 
-// The replicator may reach an expired message before the topic's check for them does.
+// Records that the replicator skips an expired message, which it may reach before the topic's
+// expiry check does.
 static void expiry_note(struct broker_replicator *self, const struct managed_entry *entry) {
     if (!entry->ordinal || broker_position_compare(entry->position, self->confirmed) <= 0) return;
     self->last_expired = entry->ordinal;
@@ -35,7 +36,8 @@ static bool is_foreign_marker(const struct broker_entry_facts *facts) {
            (facts->marker < REPLICATION_MARKER_FIRST || facts->marker > REPLICATION_MARKER_LAST);
 }
 
-// `geminga region status` looks for such messages in the backlogs of slower replicators.
+// Records the position of a message that is left out here but meant for another cluster. `geminga
+// region status` looks for such messages in the backlogs of slower replicators.
 static void restriction_note(const struct broker_replicator *self,
                              const struct managed_entry *entry,
                              const struct broker_entry_facts *facts) {
@@ -83,7 +85,8 @@ enum broker_dispatch_decision replication_entry_decision(struct broker_replicato
     return decision;
 }
 
-// Takes over `packed`. Without bytes in it the result is `copy`.
+// Replaces `copy` by the bytes of `packed`, which it takes over. Returns `copy` if `packed` is
+// empty.
 static struct rt_slice copy_replace(const struct broker_replicator *self, struct rt_slice copy,
                                     struct rt_buf *packed, struct broker_entry_facts *facts) {
     if (!packed->size) return copy;

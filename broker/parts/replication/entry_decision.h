@@ -6,8 +6,9 @@
 
 #include "broker/parts/replication/replicator.h"
 
-// Transactions may hold the entry back or have aborted it. Fills the version of its
-// schema, and gives markers that came from the replicator's cluster to its on_marker.
+// Decides whether to send the entry; transactions may hold it back or have aborted it. Fills the
+// version of its schema, and gives markers that came from the replicator's cluster to its
+// on_marker.
 enum broker_dispatch_decision replication_entry_decision(struct broker_replicator *self,
                                                          const struct managed_entry *entry,
                                                          const struct broker_entry_facts *facts,
@@ -19,10 +20,12 @@ enum broker_dispatch_decision replication_entry_decision(struct broker_replicato
 struct rt_slice replication_entry_copy(const struct broker_replicator *self,
                                        const struct managed_entry *entry, bool keeps_form,
                                        struct broker_entry_facts *facts);
-// In doubt the entry is dated now, which makes it newer than all that the other cluster has.
+// Returns the date of the entry's ledger. A replicator that doubts copies uses the current time,
+// which makes the entry newer than all that the other cluster has.
 uint64_t replication_entry_date(const struct broker_replicator *self,
                                 const struct managed_entry *entry);
-// Lets the other cluster tell a loss of its own from an ordinary new connection.
+// Adds to the copy what lets the other cluster distinguish its own data loss from an ordinary new
+// connection.
 void replication_entry_history_add(const struct broker_replicator *self, struct client_entry *copy);
 
 #endif

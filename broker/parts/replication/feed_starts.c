@@ -14,7 +14,8 @@
 
 enum { TIMEOUT_MS = 15000, END_SIZE = 18 };
 
-// A subscription of release 0.3 may have begun earlier, which costs only duplicates.
+// Stores the first ledger that a queue's feed subscription reads, unless it is known. A
+// subscription of release 0.3 may have begun earlier, which costs only duplicates.
 void feed_start_note(struct broker_subscription *subscription) {
     const struct managed_ledger *log = subscription->topic->log;
     int64_t ledger = 0;

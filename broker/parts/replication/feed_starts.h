@@ -10,7 +10,7 @@
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/web_request.h"
 
-// Of a queue's topic. Zeroed at first.
+// State of a queue's topic. Zeroed at first.
 struct feed_starts {
     json_t *known;                  // the ledger for each "CURSOR/ID/PARTITION"
     struct broker_topic *topic;     // held during the request
@@ -23,12 +23,12 @@ struct feed_starts {
     bool has_warned;
 };
 
-// For any subscription that is opened.
+// Called for every subscription that is opened.
 void feed_start_note(struct broker_subscription *subscription);
 
 // Finds the first ledger of `partition`, a full name, that the queue with this id has read in the
-// cluster of `cursor`, a replicator's cursor on the queue's topic. RT_EBUSY: the cluster is being
-// asked. RT_ETIMEDOUT: it has given no answer for 15 s.
+// cluster of `cursor`, a replicator's cursor on the queue's topic. Fails with RT_EBUSY while that
+// cluster is being asked, and with RT_ETIMEDOUT if it has not replied for 15 s.
 rt_err feed_starts_find(struct feed_starts *self, const struct broker_subscription *cursor,
                         uint64_t queue_id, const char *partition, int64_t *ledger);
 void feed_starts_forget(struct feed_starts *self);  // a cluster may have been restored

@@ -27,12 +27,13 @@ struct replication_marker {
     struct rt_bytes source;          // REQUEST: the cluster that asks
     struct proto_ml_position local;  // SNAPSHOT: see replicated_subscriptions.h
     struct replication_position positions[REPLICATION_POSITIONS_MAX];  // not in a REQUEST
-    // Of each position: the date of its ledger (broker/storage/log/ledger_dates.h); 0: none. The
-    // field is our own. Other brokers pass it by, and do not hand it on.
+    // For each position, the date of its ledger (broker/storage/log/ledger_dates.h), or 0. Only
+    // Geminga has this field: other brokers skip it, and do not forward it.
     uint64_t ledger_ms[REPLICATION_POSITIONS_MAX];
     size_t count;
-    // SNAPSHOT, our own field: the last entry here when it was asked for. The positions cover the
-    // entries up to it, and may not cover those between it and `local`.
+    // SNAPSHOT, a field that only Geminga has: the last local entry when the snapshot was
+    // requested. The positions cover the entries up to it, and may not cover those between it and
+    // `local`.
     struct proto_ml_position asked;
     bool has_asked;
     bool is_reported;  // UPDATE, our own field: a REPORT has the position, too
@@ -41,7 +42,7 @@ struct replication_marker {
 // Appends the whole entry. `to`: the only cluster that gets it; empty: all.
 void replication_marker_encode(const struct replication_marker *marker, struct rt_bytes to,
                                uint64_t now_ms, struct rt_buf *entry);
-// RT_EPROTO: malformed. The result borrows the payload.
+// Fails with RT_EPROTO if the payload is malformed. The result borrows the payload.
 rt_err replication_marker_decode(uint32_t type, struct rt_bytes payload,
                                  struct replication_marker *marker);
 

@@ -17,12 +17,12 @@ struct replication_share {
 
 // Returns the part of the memory limit for one cluster and one loop.
 size_t replication_share_limit(size_t limit_bytes, unsigned clusters, unsigned loops);
-// Takes `bytes` for a replicator, which has `*held`. False: the others have taken too much. The
-// first one always gets its bytes, so that replication goes on.
+// Reserves `bytes` for a replicator, which has `*held`. Returns false if the other replicators have
+// reserved too much. The first one always gets its bytes, so that replication goes on.
 [[nodiscard]]
 bool replication_share_take(struct replication_share *share, size_t limit_bytes, size_t *held,
                             size_t bytes);
-// Changes what the replicator has taken; 0: it gives back everything.
+// Sets a replicator's reservation to `bytes`; 0 releases all of it.
 void replication_share_set(struct replication_share *share, size_t *held, size_t bytes);
 
 #endif

@@ -96,7 +96,7 @@ static void on_terminated(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Consumers may have been told of the end before it was known that the topic moves.
+// Consumers may have been told of the end of the topic before its migration was known.
 static void consumers_move(struct broker_topic *topic) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {

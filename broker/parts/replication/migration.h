@@ -23,7 +23,7 @@ struct broker_migration {
     // URL, while the policies of this cluster are being read.
     bool is_replicated;
 };
-// Returns false if clients of the topic stay. `target` is valid in this turn.
+// Returns false unless the topic's clients are to migrate. `target` is valid in this turn.
 bool broker_migration_of(const struct broker_topic *topic, struct broker_migration *target);
 
 #endif

@@ -12,14 +12,13 @@ struct replication_policy {
 };
 
 // Reads the records of the namespace and of the topic (TopicPolicies); either may be empty. The
-// list of the topic replaces that of the namespace. If a record that decides is damaged, there is
-// no list. `local`: rates of the namespace are stored by
-// the name of the local cluster.
+// topic's cluster list replaces the namespace's. If the deciding record is damaged, there is no
+// list. `local` is the name of the local cluster, under which the namespace stores its rates.
 void replication_policy_read(struct rt_bytes space, struct rt_bytes topic, const char *local,
                              struct replication_policy *policy);
-// Whether the list may be followed. Otherwise replicators and their cursors stay as they are,
-// because deleting a cursor loses what the other cluster has not got yet: a list that is not known
-// is no empty list, and one without the local cluster says nothing about what to send.
+// Returns whether the cluster list may be followed. Otherwise replicators and their cursors stay as
+// they are, because deleting a cursor loses what the other cluster has not got yet. An unknown list
+// is not an empty one, and a list without the local cluster says nothing about what to send.
 bool replication_policy_is_known(const struct replication_policy *policy, const char *local);
 bool replication_policy_has(const struct replication_policy *policy, const char *cluster);
 

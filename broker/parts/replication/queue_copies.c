@@ -145,7 +145,7 @@ static void closing_fire(struct rt_timer *timer) {
     }
 }
 
-// Returns NULL if the topic has none.
+// Returns the queue's durable subscription, or NULL if the topic has none.
 static struct broker_subscription *queue_of(struct broker_topic *topic) {
     struct broker_subscription *queue =
         broker_topic_subscription(topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
@@ -177,7 +177,7 @@ struct writing {
     struct rt_slice entry;
 };
 
-// A question is repeated, so a lost marker only delays the deletion.
+// Requests are repeated, so a lost marker only delays the deletion.
 static void on_written(struct broker_publish *publish, rt_err err) {
     struct writing *writing = rt_container_of(publish, struct writing, publish);
     struct broker_topic *topic = writing->topic;
@@ -237,7 +237,8 @@ static enum broker_publish_decision check_publish(struct broker_part *part,
     return BROKER_PUBLISH_CONTINUE;
 }
 
-// Until the sender withholds a late removal, the time of a later one could cover it.
+// A cluster's reports are ignored until it withholds its late removal, since the time of a later
+// removal could cover that one.
 bool queue_copies_admit_report(struct broker_subscription *subscription, struct rt_bytes cluster,
                                int64_t removed_ms) {
     struct broker_topic *topic = subscription->topic;
@@ -271,14 +272,16 @@ void queue_copies_set_unused(struct broker_topic *topic, bool is_unused) {
     if (!is_unused) self->question = self->pause_ms = 0;
 }
 
-// One broker of a cluster that has the queue may refuse it, for example without the listener.
+// Returns whether the cluster may have a copy of the queue. A refusal is no proof: one broker of a
+// cluster that has the queue may refuse it, for example if it lacks the listener.
 static bool may_have_copy(const struct copies *self, const struct broker_subscription *cursor,
                           const struct broker_replication_view *view) {
     return view->queue < REPLICATED_QUEUE_REFUSED || view->has_confirmed ||
            json_object_get(self->senders, broker_replication_cluster(cursor));
 }
 
-// A copy that is still in use gives no answer. It asks by itself when it is not used any more.
+// A copy that is still in use does not reply. It sends its own request when it is not used any
+// more.
 bool queue_copies_are_unused(struct broker_topic *topic) {
     struct copies *self = copies_of(topic);
     if (!self) return true;

@@ -24,18 +24,20 @@ enum { QUEUE_MARKER = 31 };
 // Returns the id that a replicator's producer names, or 0.
 uint64_t queue_copies_id_of(const struct broker_producer *producer);
 
-// Whether the entry came from a cluster that has the queue, and does not count as lost. It counts
-// so after ten seconds without a connection if clients use the queue here, else after five minutes.
+// Returns whether the entry came from a cluster that has the queue and does not count as lost. A
+// cluster counts as lost after ten seconds without a connection if clients use the queue here, else
+// after five minutes.
 bool queue_copies_reach_origin(const struct broker_topic *topic, struct rt_bytes metadata,
                                bool has_clients);
 
-// Whether the copy in `cluster` moves this entry of the queue's x-pulsar-topic into the queue, and
-// sends it here. RT_OK: it does. RT_ENOTFOUND: it may not. RT_EAGAIN, and RT_EBUSY while the
-// cluster is being asked: that is not known yet; each lasts for about 15 s at most.
+// Checks whether the copy in `cluster` moves this entry of the queue's x-pulsar-topic into the
+// queue, and sends it here. Returns RT_OK if it does, and RT_ENOTFOUND if it might not. If that is
+// not known yet, returns RT_EAGAIN, or RT_EBUSY while the cluster is being asked; each lasts about
+// 15 s at most.
 rt_err queue_copies_check_sender(struct broker_topic *topic, struct rt_bytes cluster,
                                  const char *partition, struct rt_bytes entry);
 
-// An operator removes messages of the queue up to this ordinal.
+// Called when an operator removes messages of the queue up to this ordinal.
 void queue_copies_note_removal(struct broker_topic *topic, uint64_t ordinal);
 // Whether a report of the cluster about this subscription counts. `removed_ms`: the time in it.
 bool queue_copies_admit_report(struct broker_subscription *subscription, struct rt_bytes cluster,
@@ -43,8 +45,9 @@ bool queue_copies_admit_report(struct broker_subscription *subscription, struct 
 
 // Sets what the other clusters are told when they ask.
 void queue_copies_set_unused(struct broker_topic *topic, bool is_unused);
-// For a queue that is unused here. Returns whether all copies have just said the same, and asks
-// them otherwise. The topic's watchers hear of answers. The caller also calls again after seconds.
+// For a queue that is unused here: returns whether all copies have just reported that they are
+// unused, too, and asks them otherwise. Replies notify the topic's watchers. The caller also calls
+// again after seconds.
 bool queue_copies_are_unused(struct broker_topic *topic);
 
 #endif

@@ -7,8 +7,8 @@
 
 #include "broker/topic/topic.h"
 
-// The topic closes. A few seconds later it is loaded, unless it is deleted or belongs to another
-// broker. `reloads` is the list of topics that wait.
+// Called when the topic closes. Loads it again a few seconds later, unless it is deleted or belongs
+// to another broker. `reloads` is the list of topics that wait.
 void replication_reload_later(struct rt_list *reloads, const struct broker_topic *topic);
 void replication_reloads_cancel(struct rt_list *reloads);
 

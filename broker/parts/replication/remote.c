@@ -68,7 +68,8 @@ static void maybe_free(struct replication_remotes *remotes) {
     broker_topics_drop(topics);
 }
 
-// Shadow topics are in this cluster, so a copy serves them.
+// Returns whether nothing may be sent because this cluster is, or may be, a copy of another. Shadow
+// topics are exempt, since they are in this cluster.
 static bool is_silenced(const struct replication_remotes *remotes) {
     return remotes->is_silent && !remotes->own.size;
 }
@@ -127,13 +128,13 @@ bool replication_peer_creates_topics(const struct replication_peer *peer) {
     return !config || config->replication.creates_topics;
 }
 
-// The other cluster does not answer. Its end of the connections shows it that the producers are
-// gone.
+// Disconnects a client whose cluster does not reply. The closed connections show that cluster that
+// the producers are gone.
 static void timeout_fire(struct rt_timer *timer) {
     client_disconnect(rt_container_of(timer, struct replication_peer, timeout)->client);
 }
 
-// Replicators leave the old client when they are told.
+// Replaces the cluster's client. Replicators drop the old one when they are notified.
 static void peer_replace(struct replication_remote *remote, struct replication_peer *peer) {
     struct replication_peer *former = remote->peer;
     remote->peer = peer;

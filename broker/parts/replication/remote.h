@@ -40,16 +40,16 @@ struct replication_remote_user {
     size_t held_bytes;  // of the memory that the replicators to this cluster share
 };
 
-// The cluster stays known until replication_remote_leave. `changed` is called later if the client
-// is not open yet.
+// Registers a user of the cluster, which stays known until replication_remote_leave. `changed` is
+// called later if the client is not open yet.
 void replication_remote_join(struct replication_remotes *remotes, const char *cluster,
                              struct replication_remote_user *user);
 void replication_remote_leave(struct replication_remote_user *user);
 // Returns the current client; NULL: there is none, and replication_remote_trouble says why.
 struct replication_peer *replication_peer_hold(struct replication_remote_user *user);
 void replication_peer_drop(struct replication_peer *peer);
-// While memory is scarce: takes a part of the memory that the replicators to this cluster share
-// (memory_share.h). False: there is none left.
+// While memory is scarce: reserves part of the memory that the replicators to this cluster share
+// (memory_share.h). Returns false if none is left.
 [[nodiscard]]
 bool replication_memory_take(struct replication_remote_user *user, size_t bytes);
 void replication_memory_set(struct replication_remote_user *user, size_t bytes);  // 0: all is free
@@ -62,8 +62,8 @@ struct replication_remotes *replication_remotes_new(struct broker_topics *topics
 // `config` is borrowed; NULL: none. Takes effect for the next client of each cluster.
 void replication_remotes_configure(struct replication_remotes *remotes,
                                    const struct broker_config *config);
-// For clients of the own cluster: every cluster is reached at these addresses, which the records of
-// clusters need not have. url_tls may be NULL.
+// For clients of the broker's own cluster: makes every cluster name resolve to these addresses,
+// which the cluster records need not have. url_tls may be NULL.
 void replication_remotes_serve_own(struct replication_remotes *remotes, const char *url,
                                    const char *url_tls);
 // The interval of PINGs, for clients that are opened afterwards.

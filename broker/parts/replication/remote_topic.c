@@ -48,7 +48,8 @@ static json_t *configs_of(const struct replication_remote_topic *self) {
     return all;
 }
 
-// With its configs from the beginning, the topic is never seen there without them.
+// Prints the body of the creation request. It includes the topic's configs, so that the topic never
+// exists there without them.
 static void creation_print(const struct replication_remote_topic *self, struct rt_buf *body) {
     json_t *all = broker_topic_own_properties(self->topic);
     json_t *value = broker_topic_shared_properties(all);
@@ -93,7 +94,7 @@ static void ask(struct replication_remote_topic *self, enum replication_topic_st
         rt_buf_print(&path, "/properties");
     else if (step == TOPIC_COMPARING || self->partitions)
         rt_buf_print(&path, "/partitions");
-    // Otherwise the other cluster would pass the call on to this one in turn.
+    // Without this flag the other cluster would forward the request back to this one.
     if (step == TOPIC_CREATING) rt_buf_print(&path, "?createLocalTopicOnly=true");
     if (step == TOPIC_CREATING && self->knows_identities)
         identity_print(self, "&copyOf=", "id", &path);
@@ -131,7 +132,8 @@ static void refused(struct replication_remote_topic *self) {
         snprintf(self->why, sizeof(self->why), "its admin API answered %d when asked to %s%s%s",
                  status, requests[self->step], reason ? ": " : "", reason ? reason : "");
     json_decref(answer);
-    // Replication needs no further permission because one client has read the topic by offset.
+    // A refusal about the configs is only logged: replication must not need a further permission
+    // just because a client has read the topic by offset.
     if (self->step < TOPIC_READING_CONFIGS || (status != 401 && status != 403))
         return end(self, self->why);
     rt_log_warn("broker",
@@ -160,7 +162,8 @@ static void configs_compare(struct replication_remote_topic *self) {
 static void partitions_compare(struct replication_remote_topic *self) {
     uint32_t count = broker_partitions_read(rt_buf_bytes(&self->request.answer)).count;
     bool are_alike = (count > 0) == (self->partitions > 0);
-    // A growth is preparing the partition. Its counterpart may exist, but lack the subscriptions.
+    // The partition count is being increased. This partition may already exist there, but lack the
+    // subscriptions.
     const int64_t partition = self->topic->name.partition;
     if (self->partitions && partition >= self->partitions && partition >= count)
         return end(self,
@@ -176,7 +179,8 @@ static void partitions_compare(struct replication_remote_topic *self) {
     end(self, self->why);
 }
 
-// Apache's brokers and earlier releases lack the route. Other refusals come again at the next step.
+// Apache's brokers and earlier releases lack this route. Any other refusal recurs at the next step,
+// and is handled there.
 static void identities_compare(struct replication_remote_topic *self) {
     const int status = self->request.status;
     json_t *answer = NULL;
@@ -201,7 +205,8 @@ static void on_answer(struct replication_web_request *request) {
     bool is_ok = request->status >= 200 && request->status < 300;
     if (self->is_cancelled) return end(self, "cancelled");
     if (self->step == TOPIC_IDENTIFYING) return identities_compare(self);
-    // A replicator of another partition has created it, or a client, perhaps in another form.
+    // A client or a replicator of another partition has created the topic there, perhaps in another
+    // form.
     if (self->step == TOPIC_CREATING && request->status == 409 && !self->has_collided) {
         self->has_collided = true;
         return ask(self, TOPIC_COMPARING);
@@ -223,7 +228,7 @@ static void on_answer(struct replication_web_request *request) {
 
 // THE LOCAL RECORDS: the partitioned topic or else the log, then the last deletion
 
-// Returns false after ending the check.
+// Returns false if it has ended the check, after a cancellation or an error.
 static bool record_is_read(struct replication_remote_topic *self, rt_err err) {
     self->is_asking = false;
     if (self->is_cancelled)

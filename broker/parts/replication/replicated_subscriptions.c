@@ -28,7 +28,7 @@ struct snapshot {
     struct rt_arena names;
 };
 
-// What the others know of a subscription.
+// What the other clusters know of a subscription.
 struct sent {
     UT_hash_handle hh;
     uint64_t local;     // of the last snapshot that it has sent
@@ -106,7 +106,8 @@ static void announcements_forget(struct replicated_subscriptions *self) {
     for (struct sent *sent = self->sent; sent; sent = sent->hh.next) sent->is_announced = false;
 }
 
-// The marker may have been a report. The request for a snapshot finds out when the log works again.
+// Called when a marker was lost; it may have been a report. The next request for a snapshot shows
+// when the log works again.
 static void marker_note_lost(struct replicated_subscriptions *self) {
     announcements_forget(self);
     self->has_lost_marker = true;
@@ -221,7 +222,7 @@ static void positions_copy(struct replication_marker *marker, const struct snaps
     memcpy(marker->ledger_ms, snapshot->ledger_ms, sizeof(marker->ledger_ms));
 }
 
-// A snapshot from before the topic was loaded.
+// Called when the search finds a snapshot from before the topic was loaded.
 static void on_found(struct snapshot_search *search, const struct replication_marker *marker) {
     struct replicated_subscriptions *self =
         rt_container_of(search, struct replicated_subscriptions, search);
@@ -425,7 +426,8 @@ static void on_searched(struct snapshot_search *search) {
     replication_positions_searched(search->topic);
 }
 
-// The position is the one before all entries, where brokers create a missing subscription.
+// Sends an update with the position before all entries, at which brokers create a missing
+// subscription.
 void replicated_subscriptions_announce(struct replicated_subscriptions *self,
                                        const struct broker_subscription *subscription,
                                        const struct rt_bytes *clusters, size_t count) {
@@ -443,7 +445,7 @@ void replicated_subscriptions_announce_again(struct replicated_subscriptions *se
     replication_positions_repeat(self->topic);
 }
 
-// As in Pulsar, only consumers move the position that travels: clearing a backlog or truncating the
+// As in Pulsar, only consumers move the replicated position: clearing a backlog or truncating the
 // topic concerns this cluster alone.
 static void consumed_note(struct sent *sent, const struct broker_subscription *subscription) {
     if (subscription->consumer_count || subscription->times.acked != sent->acked_ms)
@@ -529,7 +531,8 @@ void replicated_subscriptions_published(struct replicated_subscriptions *self,
         self->published++;
         return;
     }
-    // At once: the replicator to that cluster reads nothing more if the cluster fails next.
+    // Applies an update now, because the replicator to that cluster would not read it if the
+    // cluster fails next.
     if (facts.marker == REPLICATION_UPDATE &&
         (!self->config || self->config->replication.copies_subscriptions) &&
         !replication_marker_decode(facts.marker, facts.parts.payload, &marker))

@@ -38,7 +38,7 @@ struct replicated_subscriptions *replicated_subscriptions_new(struct broker_topi
 bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
                                    const struct rt_bytes *clusters, size_t count,
                                    bool is_connected);
-// A replicator has read a marker that came from its cluster.
+// Called when a replicator has read a marker that came from its cluster.
 void replicated_subscriptions_marker(struct replicated_subscriptions *self, const char *cluster,
                                      const struct managed_entry *entry,
                                      const struct broker_entry_facts *facts);
@@ -48,11 +48,11 @@ void replicated_subscriptions_announce(struct replicated_subscriptions *self,
                                        const struct rt_bytes *clusters, size_t count);
 // The next tick announces all subscriptions again.
 void replicated_subscriptions_announce_again(struct replicated_subscriptions *self);
-// A new snapshot is due, as after a publish.
+// Makes a new snapshot due, as a publish does.
 void replicated_subscriptions_snapshot_again(struct replicated_subscriptions *self);
-// The snapshot whose answers are coming in is not to be used.
+// Discards the snapshot whose replies are coming in.
 void replicated_subscriptions_void_snapshot(struct replicated_subscriptions *self);
-// An entry is being published.
+// Called when an entry is being published.
 void replicated_subscriptions_published(struct replicated_subscriptions *self,
                                         const struct broker_publish *publish,
                                         struct rt_bytes entry);
@@ -66,7 +66,7 @@ void replicated_subscriptions_report(struct replicated_subscriptions *self, stru
 uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
                                            uint64_t done, struct replication_marker *marker,
                                            uint64_t *covered);
-// Searches the log for one (snapshot_search.h). No search may be under way.
+// Searches the log for a snapshot (snapshot_search.h). No search may be under way.
 void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
                                      uint64_t last);
 bool replicated_subscriptions_is_searching(const struct replicated_subscriptions *self);

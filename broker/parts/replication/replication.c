@@ -113,7 +113,8 @@ static void policy_of(const struct broker_topic *topic, struct replication_polic
                             topic->overrides ? rt_buf_bytes(topic->overrides) : RT_BYTES(NULL, 0),
                             spaces->cluster, policy);
     if (!topic->overrides || !broker_topic_is_queue(topic)) return;
-    // A queue exists in all clusters of its namespace, so its messages go to the same.
+    // A queue exists in all clusters of its namespace, so the namespace's cluster list applies to
+    // its messages.
     struct replication_policy of_space = {0};
     replication_policy_read(broker_namespace_record(spaces, space), RT_BYTES(NULL, 0),
                             spaces->cluster, &of_space);
@@ -128,7 +129,7 @@ static bool is_local(const struct broker_topic *topic) {
            !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__change_events"));
 }
 
-// Its source is replicated instead.
+// A shadow topic is not replicated; its source is.
 static bool is_shadow(const struct broker_topic *topic) {
     return topic->log && managed_ledger_is_shadow(topic->log);
 }
@@ -185,7 +186,7 @@ static bool copies_subscriptions(const struct replication *self) {
            (!config || config->replication.copies_subscriptions);
 }
 
-// Returns the number of the other clusters.
+// Fills `clusters` with the names of the other clusters, and returns their number.
 static size_t clusters_list(const struct replication *self,
                             struct rt_bytes clusters[REPLICATION_POSITIONS_MAX]) {
     size_t count = 0;
@@ -215,12 +216,12 @@ static void subscriptions_fire(struct rt_timer *timer) {
     rt_list_each (node, &self->replicators) {
         struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
-        // One that was never connected waits for a queue.
+        // An idle replicator that was never connected is waiting for a queue, and is left alone.
         if (replicator->is_idle && replicator->busy_ns &&
             replication_hold_is_undecided(replicator->cursor))
             broker_replicator_renew(replicator);
         is_connected &= replicator->state == REPLICATOR_STARTED || replicator->is_idle;
-        // A snapshot from before the adoption must not be told either.
+        // A snapshot from before the adoption must not be sent either.
         if (replicator->state == REPLICATOR_STARTED) hold_consider(self, replicator);
     }
     if (replicated_subscriptions_tick(self->subscriptions, clusters, count, is_connected))
@@ -263,7 +264,8 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     if (self) subscriptions_later(self);
 }
 
-// After loading, positions move without a new message.
+// Schedules the tick when a consumer gets an entry, since after a load positions move even without
+// a publish.
 static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
                                                   const struct managed_entry *entry,
                                                   const struct broker_entry_facts *facts) {
@@ -328,7 +330,8 @@ static void opening_end(struct opening *opening) {
     broker_topic_drop(topic);
 }
 
-// Begins where it was to begin at first, or messages since then would not be sent.
+// Retries opening the cursor at its original start position, or the messages since then would not
+// be sent.
 static void cursor_again(struct rt_timer *timer) {
     struct opening *opening = rt_container_of(timer, struct opening, again);
     struct broker_topic *topic = opening->topic;
@@ -358,7 +361,7 @@ static void on_cursor(struct broker_wait *wait, rt_err err) {
     opening_end(opening);
 }
 
-// Has the statistics of a replicator of a non-persistent topic.
+// Makes a stand-in cursor that holds the statistics of a replicator of a non-persistent topic.
 static struct broker_subscription *passing_cursor(struct broker_topic *topic, const char *cluster) {
     struct broker_subscription *made;
     struct rt_buf name = {0};
@@ -462,7 +465,8 @@ static void on_settings_change(struct broker_topic *topic) {
     replicators_update(topic);
 }
 
-// Positions in this topic may be named to the replicator's cluster, once this one sends to it.
+// Dates new ledgers once a replicator publishes here, since positions in this topic may later be
+// reported to its cluster.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (producer->is_replicator && topic->log) managed_ledger_date_new_ledgers(topic->log);
@@ -529,7 +533,7 @@ static void on_topic_close(struct broker_part *part, bool deletes) {
         broker_replicator_close(replicator);
     }
     rt_timer_cancel(&self->timer);
-    // If it is deleted, the topic deletes the cursors.
+    // A topic that is being deleted deletes the cursors itself.
     if (is_needed && !deletes && common) replication_reload_later(&common->reloads, part->topic);
 }
 

@@ -48,26 +48,26 @@ static inline const char *broker_replication_cluster(const struct broker_subscri
 // Makes a durable subscription a replicated one, as clients can ask for (SUBSCRIBE). The other
 // clusters create it.
 void broker_subscription_replicate(struct broker_subscription *subscription);
-// The same, but other clusters are also told of one that is replicated already, in front of the
-// next message. An earlier marker may have failed together with the messages behind it.
+// Like broker_subscription_replicate, but also announces a subscription that is replicated already,
+// before the next message. An earlier marker may have failed together with the messages after it.
 void broker_subscription_replicate_again(struct broker_subscription *subscription);
-// The acknowledgements of a subscription travel while it has a consumer. This call lets them travel
-// that were made without one.
+// Replicates acknowledgements that were made without a consumer. Normally they are replicated only
+// while the subscription has one.
 void broker_subscription_note_consumed(struct broker_subscription *subscription);
-// The broker has dropped an entry that no consumer would get, which is no operator's skip. `done`:
-// the subscription's position before that.
+// Called when the broker has dropped an entry that no consumer would get; that is not an operator's
+// skip. `done` is the subscription's position before that.
 void replication_note_swept(struct broker_subscription *subscription, uint64_t done);
-// An entry has failed, and its new count is stored (broker/parts/queues/retries).
+// Called when an entry has failed, and its new count is stored (broker/parts/queues/retries).
 void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal);
 
-// The replicator of another cluster asks for admission. `last` is its last message that this topic
-// has, and `latest_ms` the latest date of its ledgers. Returns false if it has to wait, because
-// that cluster has lost messages, which is being stored; broker_topic_admit follows.
+// Called when the replicator of another cluster asks for admission. `last` is its last message that
+// this topic has, and `latest_ms` the latest date of its ledgers. Returns false if it has to wait
+// until a loss of messages in that cluster is recorded; broker_topic_admit follows.
 bool broker_replication_admits(const struct broker_producer *producer,
                                struct proto_ml_position last, uint64_t latest_ms);
 
-// A marker was stored, which may be an answer for a snapshot of replicated subscriptions, although
-// this topic lacks earlier messages of that cluster. No consumer here can have read them.
+// Called when a stored marker may be a reply for a snapshot of replicated subscriptions, although
+// this topic lacks earlier messages of that cluster. No consumer here can have read those.
 void broker_replication_void_snapshot(struct broker_topic *topic);
 
 #endif

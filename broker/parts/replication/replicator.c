@@ -40,7 +40,7 @@ static void topic_drop(struct broker_replicator *self) {
     broker_topic_drop(self->topic);
 }
 
-// Without entries the replicator needs no part of the memory that is shared while it is scarce.
+// Releases the replicator's share of scarce memory if it holds no entries.
 void replicator_memory_release(struct broker_replicator *self) {
     if (!self->in_flight && !self->is_reading && !self->has_entries)
         replication_memory_set(&self->user, 0);
@@ -91,7 +91,7 @@ static void stop(struct broker_replicator *self) {
 
 // STANDSTILLS
 
-// The other cluster stores what it gets.
+// Called when the other cluster stores what it gets. Ends a standstill.
 void replicator_recovered(struct broker_replicator *self) {
     if (replication_standstill_end(&self->standstill) && self->on_recovery) self->on_recovery(self);
 }
@@ -112,7 +112,8 @@ void replicator_timeout_begin(struct broker_replicator *self) {
     if (!rt_timer_is_armed(&self->timeout)) rt_timer_after(&self->timeout, TIMEOUT_S * RT_NS_PER_S);
 }
 
-// Reports what no error does: the other cluster is silent, or there is no client for it.
+// Reports a standstill that causes no error: the other cluster is silent, or there is no client for
+// it.
 static void timeout_fire(struct rt_timer *timer) {
     struct broker_replicator *self = rt_container_of(timer, struct broker_replicator, timeout);
     uint64_t end_ns = self->progress_ns + TIMEOUT_S * RT_NS_PER_S;
@@ -160,7 +161,8 @@ void broker_replicator_rewind(struct broker_replicator *self) {
 }
 
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns) {
-    // The copies of a queue learn from their connections whether they can reach each other.
+    // The replicator of a queue never rests: the copies learn from their connections whether they
+    // can reach each other.
     bool is_busy = self->in_flight || self->has_entries || self->is_reading || self->queue_id;
     if (self->state != REPLICATOR_STARTED || is_busy || replicator_has_backlog(self) ||
         rt_loop_now(self->loop) - self->busy_ns < idle_ns)
@@ -186,9 +188,9 @@ void broker_replicator_follow_topic(struct broker_replicator *self) {
     broker_replicator_renew(self);
 }
 
-// The other cluster gets the messages that wait in the queue, and none that were consumed before it
-// had the queue. So a cluster that never takes the queue keeps nothing from being trimmed. In
-// a stream, what lies beyond its limits counts as consumed.
+// Skips the messages that were consumed before the other cluster had the queue; it gets only those
+// that still wait. So a cluster that never takes the queue does not prevent trimming. In a stream,
+// what lies beyond its limits counts as consumed.
 static void consumed_skip(const struct broker_replicator *self) {
     const struct broker_subscription *queue =
         broker_topic_subscription(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
@@ -250,7 +252,8 @@ static void on_ended(struct client_producer_owner *owner, client_result result, 
     on_interrupted(owner, why && *why ? why : client_result_text(result));
 }
 
-// Only after the topic has migrated there. The producer has sent its entries a second time.
+// Called only after the topic has migrated in the other cluster. The producer has sent its entries
+// a second time.
 static void on_reopened(struct client_producer_owner *owner) {
     struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
     rt_list_each (node, &self->sends)
@@ -263,7 +266,7 @@ static void on_room(struct client_producer_owner *owner) {
     replicator_go_on(rt_container_of(owner, struct broker_replicator, events));
 }
 
-// Returns the number of pairs that it has added for the property of the topic.
+// Sets `pair` to the topic's property `key`. Returns 1 if the topic has it, and otherwise 0.
 static size_t stored_add(const struct broker_replicator *self, const char *key,
                          struct proto_pulsar_property *pair) {
     *pair = (struct proto_pulsar_property){rt_bytes_of(key),
@@ -275,8 +278,8 @@ static struct proto_pulsar_property flag_of(const char *key) {
     return (struct proto_pulsar_property){rt_bytes_of(key), RT_BYTES_LITERAL("true")};
 }
 
-// `expects_topic`: a topic that is missing there has been deleted since it was compared. The next
-// attempt creates it as a copy, which the deletion of this topic would remove, too.
+// With `expects_topic`, a topic that is missing there must have been deleted since the comparison.
+// The next attempt creates it as a copy, which the deletion of this topic would remove, too.
 static void producer_open(struct broker_replicator *self, bool expects_topic) {
     struct rt_buf name = {0}, log = {0};
     self->state = REPLICATOR_STARTING;
@@ -335,8 +338,8 @@ void replicator_start(struct broker_replicator *self) {
     if (!self->peer) return;  // remote_changed follows
     self->holds_topic = true;
     broker_topic_hold(self->topic);
-    // Without an address for HTTP the other cluster creates the topic as for any producer. As in
-    // Pulsar, so it does with a non-persistent topic. A queue creates its topic itself.
+    // Without an HTTP address, and as in Pulsar for a non-persistent topic, the other cluster
+    // creates the topic as for any producer. A queue creates its topic itself.
     if (!self->peer->data.web_url || !self->topic->name.is_persistent || self->queue_id)
         return producer_open(self, false);
     self->state = REPLICATOR_PREPARING;
@@ -416,8 +419,8 @@ void broker_replicator_close(struct broker_replicator *self) {
 
 // WHAT OPERATORS SEE
 
-// Under a rate limit nothing is in flight most of the time, and the next entry waits in `read`.
-// Returns UINT64_MAX if there is no entry.
+// Returns the publish time of the oldest entry that is in flight or waits in `read`, or UINT64_MAX.
+// Under a rate limit nothing is in flight most of the time.
 static uint64_t oldest_publish_ms(const struct broker_replicator *self) {
     if (!rt_list_is_empty(&self->sends))
         return rt_container_of(self->sends.next, struct replicated_send, link)->published_ms;

@@ -62,7 +62,7 @@ struct broker_replicator {
     void (*on_marker)(struct broker_replicator *self, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts);
 
-    // The other cluster takes entries again. It may have lost what it had.
+    // Called when the other cluster takes entries again. It may have lost what it had.
     void (*on_recovery)(struct broker_replicator *self);
 
     struct replication_remote_user user;
@@ -115,16 +115,18 @@ struct broker_replicator *broker_replicator_new(struct broker_topic *topic,
 void broker_replicator_begin(struct broker_replicator *self, struct broker_subscription *cursor);
 void broker_replicator_wake(struct broker_replicator *self);    // there are new entries
 void broker_replicator_rewind(struct broker_replicator *self);  // its cursor was reset
-// Under a higher limit, a replicator that waits for the former one goes on sooner.
+// Sets the rate limit. If it is higher, a replicator that waits under the former limit goes on
+// sooner.
 void broker_replicator_limit(struct broker_replicator *self, const struct broker_rate_limit *limit);
-// The topic may have got or lost a queue.
+// Called when the topic may have gained or lost a queue.
 void broker_replicator_follow_topic(struct broker_replicator *self);
-// Replaces the producer at once. Only a new one names a queue.
+// Replaces the producer at once. Only a new producer can name a queue.
 void broker_replicator_renew(struct broker_replicator *self);
-// An entry of a non-persistent topic. It is dropped if it cannot be sent at once.
+// Replicates an entry of a non-persistent topic, or drops it if it cannot be sent at once.
 void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
                             struct rt_slice entry);
-// Closes the producer if there was nothing to send for so long. The next entry creates another one.
+// Closes the producer if there was nothing to send for `idle_ns`. The next entry creates another
+// one.
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns);
 // Whether the broker that gets the entries now understands the additions of Geminga 0.4. False
 // unless the state is STARTED. The next producer may reach an older broker, so ask when an entry is
@@ -135,9 +137,8 @@ static inline bool broker_replicator_has_additions(const struct broker_replicato
 // Age of the oldest entry that is in flight, or was read and waits to be sent; 0: there is none.
 uint64_t broker_replicator_delay_s(const struct broker_replicator *self);
 const char *broker_replicator_trouble(const struct broker_replicator *self);  // "": none
-// Sends nothing more, does not use the cursor any more, and frees itself later. Reads under way
-// hold the topic. The other cluster does not: it may be away, and then the producer is closed much
-// later.
+// Stops sending and using the cursor; the replicator frees itself later. Reads under way hold the
+// topic. Closing the producer does not, since it takes long if the other cluster is away.
 void broker_replicator_close(struct broker_replicator *self);
 
 #endif

@@ -36,9 +36,8 @@ void replicator_fail(struct broker_replicator *self, const char *why);
 void replicator_stand(struct broker_replicator *self, enum replication_side side, const char *why);
 void replicator_timeout_begin(struct broker_replicator *self);
 
-// replicator_send.c
-// The other cluster may have the messages in flight. If they are skipped and trimmed here, that is
-// no loss.
+// replicator_send.c Records that the other cluster may have the messages in flight, so skipping and
+// trimming them here is no loss.
 void replicator_unanswered_note(struct broker_replicator *self);
 void replicator_unanswered_recover(struct broker_replicator *self);  // those of a former owner
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);

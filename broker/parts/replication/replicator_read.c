@@ -55,7 +55,8 @@ static void read_take(struct broker_replicator *self, rt_err err) {
     replicator_go_on(self);
 }
 
-// A single entry may be larger than a read should be.
+// Sets the memory reservation to what was read, since a single entry may exceed the size limit of a
+// read.
 static void memory_taken(struct broker_replicator *self) {
     size_t size = 0;
     if (!self->user.held_bytes) return;
@@ -87,7 +88,8 @@ static void on_read(struct managed_read *read, rt_err err) {
 static bool read_prepare(struct broker_replicator *self, uint64_t count) {
     bool is_scarce = replicator_is_memory_scarce(self);
     if (!replicator_has_room(self) || (self->in_flight && is_scarce)) return false;
-    // The entry may be of any size, so few replicators read at a time while the tenant has no room.
+    // The entry may be of any size, so few replicators read at a time while the tenant has no free
+    // memory.
     size_t bytes = broker_topic_lacks_memory(self->topic, self->next) ? LARGE_BYTES : SCARCE_BYTES;
     if (is_scarce && !replication_memory_take(&self->user, bytes)) {
         rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);

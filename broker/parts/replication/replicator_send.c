@@ -15,8 +15,8 @@
 #include "broker/topic/taken_range.h"
 #include "runtime/log.h"
 
-// More entries than queue_size are sent while they need less memory than this together. Otherwise a
-// link of 100 ms would carry no more than 10,000 entries a second.
+// More entries than queue_size may be in flight while together they need less memory than this.
+// Otherwise a link of 100 ms would carry no more than 10,000 entries a second.
 enum { SMALL_BYTES = 16 << 20 };
 enum { GRACE_MS = 1000 };
 
@@ -42,7 +42,8 @@ void replicator_unanswered_note(struct broker_replicator *self) {
     if (last) unanswered_raise(self, last->position);
 }
 
-// The send does not wait for the cursor, since a failing cluster should still send what it can.
+// Stores the ledger that is being sent. The send does not wait for the cursor, since a failing
+// cluster should still send what it can.
 static void sending_note(struct broker_replicator *self, int64_t ledger) {
     if (ledger <= self->sending_ledger) return;
     self->sending_ledger = ledger;
@@ -69,7 +70,7 @@ static void confirmed_raise(struct broker_replicator *self, const struct replica
 }
 
 void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
-    // False if an operator has skipped the entry meanwhile.
+    // The result is ignored: it is false if an operator has skipped the entry meanwhile.
     if (self->cursor && ordinal) (void)managed_cursor_ack(self->cursor->cursor, ordinal);
 }
 
@@ -88,8 +89,9 @@ static void confirmed(struct broker_replicator *self, const struct replicated_se
         rt_flush_later(self->loop, &self->flush);
 }
 
-// More messages become too old during the write. If they widened the gap, a replicator that lags by
-// the time to live would only store its cursor, and never catch up.
+// Starts a grace period, since more messages have become too old during the write. If they widened
+// the gap, a replicator that lags by the time to live would only store its cursor, and never catch
+// up.
 static void on_taken_stored(struct managed_op *op, rt_err err) {
     struct broker_replicator *self = rt_container_of(op, struct broker_replicator, taken.op);
     self->taken.is_storing = false;
@@ -100,8 +102,9 @@ static void on_taken_stored(struct managed_op *op, rt_err err) {
     replicator_go_on(self);
 }
 
-// Behind a later message the other cluster confirms the taken ones as copies, so after a crash only
-// the stored cursor knows of the gap. Returns false if on_taken_stored follows.
+// Stores the cursor with the taken range. Once the other cluster has a later message, it confirms
+// the taken ones as copies, so after a crash only the stored cursor knows of the gap. Returns false
+// if on_taken_stored follows.
 static bool taken_store(struct broker_replicator *self) {
     if (self->taken.is_storing) return false;
     const struct broker_taken range = broker_taken_load(self->cursor), stored = self->taken.range;
@@ -154,7 +157,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
     replicator_fail(self, why);
 }
 
-// Returns false if the replicator has to wait.
+// Returns true, and sets the timer, if the replicator has to wait.
 static bool is_throttled(struct broker_replicator *self, bool converts) {
     uint64_t wait_ns = broker_rate_wait(&self->sent, &self->limit, rt_loop_now(self->topic->loop));
     if (!wait_ns && converts) wait_ns = broker_pulsar_form_pause_ns(self->topic);
@@ -210,8 +213,8 @@ static client_result entry_send(struct broker_replicator *self, const struct man
     return CLIENT_OK;
 }
 
-// It waits for the receipts of the entries before, so that this one is the first of the backlog
-// when an operator skips it.
+// Reports an entry that cannot be sent. Waits for the receipts of earlier entries first, so that
+// this one heads the backlog when an operator skips it.
 static void unsendable_report(struct broker_replicator *self, const struct managed_entry *entry,
                               client_result result) {
     char why[256];
@@ -227,7 +230,8 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
         replicator_fail(self, client_result_text(result));
 }
 
-// Later entries wait, too, because the other cluster must get them in order.
+// Reports an entry of an open transaction. Later entries wait, too, because the other cluster must
+// get them in order.
 static void undecided_report(struct broker_replicator *self, const struct managed_entry *entry) {
     char why[256];
     if (self->in_flight) return;
@@ -291,7 +295,8 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         return false;
     }
     if (!replication_schemas_find(&self->schemas, schema, &remote)) {
-        // It may be refused, and then this entry has to be the first of the backlog.
+        // Waits until nothing is in flight: the schema may be refused, and then this entry has to
+        // be the first of the backlog.
         if (self->in_flight || replication_schemas_are_busy(&self->schemas)) return false;
         replicator_timeout_begin(self);
         replication_schemas_copy(&self->schemas, self->producer, schema);
@@ -304,7 +309,7 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         .schema_version = remote,
         .time_us = facts.is_marker ? 0 : broker_clock_label_read(&facts.parts)};
     client_result result = copy_send(self, entry, facts, labels, keeps_form);
-    // The conversion compresses a batch that is too large.
+    // Retries with conversion, which compresses a batch that is too large.
     if (result == CLIENT_TOO_BIG && keeps_form)
         result = copy_send(self, entry, facts, labels, false);
     return result_take(self, entry, result);
@@ -314,8 +319,8 @@ bool replicator_has_room(const struct broker_replicator *self) {
     return self->in_flight < self->queue_size || self->in_flight_bytes < SMALL_BYTES;
 }
 
-// Entries that wait for another cluster keep their memory. While it is away, those of all topics
-// must leave enough for clients. on_sent goes on.
+// Entries that wait for another cluster keep their memory. While it is away, the entries of all
+// topics must leave enough for clients. on_sent resumes reading.
 bool replicator_is_memory_scarce(const struct broker_replicator *self) {
     return rt_budget_is_scarce(rt_flight_budget(self->loop, self->topic->account));
 }

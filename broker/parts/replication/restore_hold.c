@@ -8,7 +8,7 @@
 #include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 
-// Of a replicator: the era, and the position at which the log ended after its beginning.
+// On a replicator's cursor: the era, and the position at which the log ended after the era began.
 #define HELD "geminga.held"
 #define UNHELD "geminga.unheld"      // of a replicator that needs none: the era
 #define RELEASED "geminga.released"  // of a subscription: the era
@@ -68,7 +68,7 @@ bool replication_may_be_held(const struct broker_subscription *subscription) {
     return at != NULL;
 }
 
-// Returns whether the subscription is held by a hold that began at or behind this ordinal.
+// Returns whether the subscription is held by a hold that began at or after this ordinal.
 static bool is_held_from(const struct broker_subscription *subscription, uint64_t ordinal) {
     const struct broker_topic *topic = subscription->topic;
     const int64_t era = era_of(topic);

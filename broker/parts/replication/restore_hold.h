@@ -14,16 +14,18 @@
 
 #include "broker/topic/topic.h"
 
-// The replicator of this cursor is connected. `is_old`: its cluster is Apache's or older than 0.4.
-// Returns true if that begins a hold, which is not stored yet.
+// Called when the replicator of this cursor is connected. `is_old` means that its cluster is
+// Apache's or older than 0.4. Returns true if that begins a hold, which is not stored yet.
 bool replication_hold_decide(struct broker_subscription *cursor, bool is_old);
 // Whether the cursor is of a replicator that has not been connected since the doubt or the
 // adoption began.
 bool replication_hold_is_undecided(const struct broker_subscription *cursor);
-// Whether such a replicator may yet hold the subscription. An update would wait in its backlog.
+// Whether an undecided replicator may yet hold the subscription. An update would wait in its
+// backlog.
 bool replication_may_be_held(const struct broker_subscription *subscription);
 bool replication_is_held(const struct broker_subscription *subscription);
-// Another cluster has consumed up to this ordinal. UINT64_MAX: an operator ends the hold.
+// Called when another cluster has consumed up to this ordinal, or with UINT64_MAX when an operator
+// ends the hold.
 void replication_hold_release(struct broker_subscription *subscription, uint64_t ordinal);
 
 #endif

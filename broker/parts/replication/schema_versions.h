@@ -11,7 +11,7 @@
 
 struct replication_schemas {
     struct broker_topic *topic;
-    // A schema was registered, or `why` says what is wrong.
+    // Called when a schema was registered, or with `why` if that has failed.
     void (*copied)(struct replication_schemas *self, const char *why);
     bool passes_deleted;  // a schema that was deleted here has the empty version, and is no error
     struct replicated_schema *known;  // private from here: uthash by version here
@@ -21,7 +21,8 @@ struct replication_schemas {
 // Returns false if the schema is not registered yet. `remote` is valid until schemas_forget.
 bool replication_schemas_find(const struct replication_schemas *self, struct rt_bytes local,
                               struct rt_bytes *remote);
-// Registers a schema; `copied` follows in a later turn unless schemas_forget is called before.
+// Registers a schema in the other cluster; `copied` follows in a later turn unless schemas_forget
+// is called before.
 void replication_schemas_copy(struct replication_schemas *self, struct client_producer *producer,
                               struct rt_bytes local);
 static inline bool replication_schemas_are_busy(const struct replication_schemas *self) {

@@ -11,7 +11,7 @@
 #include "broker/topic/topic.h"
 
 // For each entry up to `sent` whose version is not later than `time_us`, all older values lie in
-// the log up to the ordinal `arrived`. Zeroed: this holds for no entry.
+// the log up to the ordinal `arrived`. In a zeroed struct this holds for no entry.
 struct replication_settled {
     struct proto_ml_position sent;
     uint64_t time_us, arrived;

@@ -44,7 +44,7 @@ static struct meta_records *records_of(const struct access *self) {
 
 // THE VERDICT
 
-// Lets the load of a topic whose permission is revoked fail, unless all requests delete it.
+// Fails the load of a topic whose permission is revoked, unless all waiting requests delete it.
 static void load_refuse(struct broker_topic *topic) {
     topic->is_evicted = true;  // it is closed as soon as these requests have run
     rt_list_each (node, &topic->waiting) {

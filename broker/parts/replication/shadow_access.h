@@ -11,7 +11,7 @@
 
 // Called once, before the first topic is loaded. `auth` is borrowed while the topics exist.
 void broker_shadow_access_start(struct broker_topics *topics, const struct broker_auth *auth);
-// Returns that `auth`, or NULL if it was not given.
+// Returns the `auth` of broker_shadow_access_start, or NULL if it was not given.
 const struct broker_auth *broker_topics_auth(const struct broker_topics *topics);
 
 #endif

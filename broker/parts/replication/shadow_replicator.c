@@ -204,7 +204,7 @@ static void producer_open(struct shadow_replicator *self) {
     rt_buf_fini(&name);
 }
 
-// `source`: the one that the shadow topic's record names.
+// Ends the check. `source` is the source topic that the shadow topic's record names.
 static void check_end(struct shadow_replicator *self, rt_err err, struct rt_bytes source) {
     bool is_ours = !err && shadow_source_is(source, self->topic->name.full);
     rt_arena_fini(&self->arena);

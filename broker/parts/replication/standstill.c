@@ -8,7 +8,8 @@
 
 enum { REPORTED_AFTER = 3 };
 
-// The text may come from the other cluster, and may have been cut within a character.
+// Stores the reason as printable ASCII. The text may come from the other cluster, and may have been
+// cut within a character.
 static void why_set(struct replication_standstill *self, const char *why) {
     if (why == self->why) return;
     snprintf(self->why, sizeof(self->why), "%s", why);

@@ -21,12 +21,12 @@ struct replication_standstill {
     char why[256];      // for operators, so without the tags of policy.h; empty: none
 };
 
-// An attempt has failed. It is logged after a few in a row.
+// Records a failed attempt. It is logged after a few in a row.
 void replication_standstill_fail(struct replication_standstill *self, const char *why);
 // Sets the reason, and logs it at once.
 void replication_standstill_begin(struct replication_standstill *self, enum replication_side side,
                                   const char *why);
-// Returns false if nothing was wrong.
+// Ends the standstill. Returns false if there was none.
 bool replication_standstill_end(struct replication_standstill *self);
 
 #endif

@@ -12,7 +12,7 @@ struct replication_tenant;
 
 struct replication_tenants {
     struct broker_topics *topics;
-    // A record was read for the first time, or has changed.
+    // Called when a record was read for the first time, or has changed.
     void (*changed)(struct replication_tenants *self, const struct replication_tenant *tenant);
     struct replication_tenant *items;  // private: uthash by name
 };

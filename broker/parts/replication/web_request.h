@@ -27,7 +27,8 @@ struct replication_web_request {
     bool is_sent;
 };
 
-// `path` begins behind the address, `body` may be "". `cluster` and `method` are borrowed.
+// `path` is what follows the address in the URL; `body` may be "". `cluster` and `method` are
+// borrowed.
 void replication_web_request(struct replication_web_request *request, struct rt_loop *loop,
                              const struct replication_cluster_data *cluster, const char *method,
                              const char *path, const char *body);

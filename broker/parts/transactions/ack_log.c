@@ -8,7 +8,7 @@ static const char cursor_name[] = "__pending_ack_state";
 
 static void close_go_on(struct broker_ack_log *self);
 
-// Opens the log again later.
+// Reports a failure to the owner, or else logs it and retries opening the log later.
 static void fail(struct broker_ack_log *self, rt_err err, const char *why) {
     if (self->events->failed) return self->events->failed(self, err);
     rt_log_warn("broker",
@@ -18,7 +18,7 @@ static void fail(struct broker_ack_log *self, rt_err err, const char *why) {
     rt_timer_backoff(&self->retry, RT_RETRY_SHORT, ++self->failures);
 }
 
-// An operation has ended. Returns false if the log is being closed.
+// Called when an operation has ended. Returns false if the log is being closed.
 static bool goes_on(struct broker_ack_log *self) {
     self->is_busy = false;
     if (self->state != BROKER_ACK_LOG_CLOSED) return true;
@@ -100,7 +100,8 @@ static void open_cursor(struct broker_ack_log *self) {
     managed_cursor_open(self->log, &self->cursor_open, cursor_name, &options, on_cursor);
 }
 
-// Empty: the name of the log is not ambiguous, or no topic has claimed it yet.
+// Returns the topic that has claimed the log. Empty if the log's name is not ambiguous, or no topic
+// has claimed it yet.
 static struct rt_bytes claim_of(const struct broker_ack_log *self) {
     return managed_ledger_property(self->log, BROKER_ACK_LOG_CLAIM_KEY);
 }

@@ -25,12 +25,13 @@ enum broker_ack_log_state {
 
 struct broker_ack_log;
 struct broker_ack_log_events {
-    // A stored record, in order, while the log is being opened.
+    // Called for each stored record, in order, while the log is being opened.
     void (*record)(struct broker_ack_log *log, const struct broker_ack_record *record);
-    // The log is ready, or does not exist.
+    // Called when the log is ready, or does not exist.
     void (*opened)(struct broker_ack_log *log);
     void (*closed)(struct broker_ack_log *log);  // its memory may be freed
-    // The log could not be opened, and the owner closes it. NULL: it is tried again.
+    // Called when the log could not be opened; the owner then closes it. If NULL, opening is
+    // retried.
     void (*failed)(struct broker_ack_log *log, rt_err err);
 };
 

@@ -31,7 +31,7 @@ struct broker_ack_records {
     bool is_batch, is_done;
 };
 struct broker_ack_records broker_ack_records_of(struct rt_bytes entry);
-// Returns RT_ENOTFOUND after the last record. RT_EPROTO: it makes no sense.
+// Returns RT_ENOTFOUND after the last record. Fails with RT_EPROTO if a record is malformed.
 rt_err broker_ack_records_next(struct broker_ack_records *self, struct rt_arena *arena,
                                struct broker_ack_record *record);
 

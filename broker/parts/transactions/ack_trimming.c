@@ -66,7 +66,8 @@ void broker_ack_trimming_all(struct broker_ack_trimming *self, struct managed_cu
     const struct broker_ledger_list *spans = managed_ledger_spans(self->log->log);
     self->discards_next = broker_ledger_list_last(spans);
     if (!self->discards_next) return self->discarded(self, RT_OK);
-    // The records may be those of a new owner of the topic. Then the cursor cannot be written.
+    // Forces a write of the cursor, which fails if the topic has a new owner. The records may be
+    // that owner's.
     size_t count = 0;
     const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
     managed_cursor_set_position_properties(cursor, numbers, count);

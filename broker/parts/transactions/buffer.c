@@ -63,7 +63,7 @@ void broker_txn_ended(struct broker_txn_buffer *self, struct broker_txn *txn, bo
     txn->end = ordinal;
 }
 
-// Without transactions on this broker, an open one holds back only its own messages
+// If transactions are off on this broker, an open one holds back only its own messages
 // (`filter_entry`).
 void broker_txn_buffer_update(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->part.topic;

@@ -16,13 +16,14 @@ enum { BROKER_TXN_COMMIT_MARKER = 21, BROKER_TXN_ABORT_MARKER = 22 };
 
 enum broker_txn_state { BROKER_TXN_OPEN, BROKER_TXN_COMMITTED, BROKER_TXN_ABORTED };
 
-// Properties of a terminated topic that say how transactions ended: this, "coordinator:number", and
-// the value "commit" or "abort".
+// The prefix of a terminated topic's properties that say how transactions ended.
+// "coordinator:number" follows it, and the value is "commit" or "abort".
 #define BROKER_TXN_OUTCOME_KEY "geminga.transaction."
 // The property with the position at which no transaction was open (preparation.c).
 #define BROKER_TXN_START_KEY "geminga.transactions"
 // The property with the last ledger that was restored from another installation. The coordinators
-// here use the ids of its transactions again, so these get a bit that no coordinator's number has.
+// here reuse the ids of its transactions, so the restored ids get a bit that no coordinator's
+// number has.
 #define BROKER_TXN_RESTORED_KEY "geminga.restoredUpTo"
 #define BROKER_TXN_FOREIGN (UINT64_C(1) << 62)
 
@@ -49,9 +50,9 @@ struct broker_txn_buffer {
     // Open transactions in the order of their first messages.
     struct rt_list open;
     struct broker_txn_watermark *watermarks;  // uthash by coordinator
-    // For each coordinator the highest number of a transaction that was committed here, and of one
-    // that was forgotten since. An unknown transaction up to that one may be such a one. If a late
-    // message opened it again, its abort would hide the committed messages.
+    // For each coordinator, the highest number of a transaction that was committed here, and of one
+    // that was committed and then forgotten. An unknown transaction up to the latter may have been
+    // committed; if a late message opened it again, its abort would hide the committed messages.
     struct broker_txn_watermark *highest_committed, *highest_forgotten;
     bool has_doubts;  // a message waits until its coordinator says that its transaction is open
     // All markers from this ordinal on are known; 0: none. Transactions with messages before it may
@@ -91,14 +92,14 @@ struct broker_txn_buffer {
     bool has_damage;           // an entry of this range was passed by, which was logged
     uint64_t damaged;          // highest ordinal that any replay has passed by; 0: none
     uint64_t unread;           // the same, with entries that are lost for good
-    // outcomes.c, uthash by id: transactions whose marker this replay looks for; whose marker no
-    // replay has found.
+    // outcomes.c, uthash by id. `sought`: transactions whose marker this replay looks for.
+    // `unknown`: those whose marker no replay has found.
     struct broker_txn_unended *sought, *unknown;
     struct rt_buf gaps;  // outcomes.c: ranges of unread entries that may come back
     char detail[48];     // of the latest reason why a subscription is blocked
     struct managed_scan scan;
     struct rt_timer retry;
-    // What was waited for has come: broker_txn_buffer_advance.
+    // Called when an awaited step has ended; points to broker_txn_buffer_advance.
     void (*advance)(struct broker_txn_buffer *self);
 };
 
@@ -120,9 +121,9 @@ struct broker_txn *broker_txn_find(const struct broker_txn_buffer *self,
 struct broker_txn *broker_txn_add(struct broker_txn_buffer *self, const struct broker_txn_id *id);
 // Forgets the transaction if nothing depends on it.
 void broker_txn_maybe_forget(struct broker_txn_buffer *self, struct broker_txn *txn);
-// A message of the transaction was stored.
+// Called when a message of the transaction was stored.
 void broker_txn_message(struct broker_txn_buffer *self, struct broker_txn *txn, uint64_t ordinal);
-// A marker was stored.
+// Called when a marker was stored.
 void broker_txn_ended(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
                       uint64_t ordinal);
 // Updates up to where readers may read.
@@ -142,15 +143,15 @@ void broker_txn_preparation_init(struct broker_txn_buffer *self);
 // Begins the next operation that the buffer needs, unless one is under way.
 void broker_txn_buffer_advance(struct broker_txn_buffer *self);
 // Reads the former snapshot, because a reader has to know which old transactions were aborted.
-// Returns false if it was read before, or there can be none: the log says the same.
+// Returns false if it was read before, or there can be none; the log has the same information.
 bool broker_txn_buffer_search(struct broker_txn_buffer *self);
-// The topic closes, and does not wait for the topic with snapshots.
+// Called when the topic closes. Stops waiting for the topic with snapshots.
 void broker_txn_preparation_end(struct broker_txn_buffer *self);
 // Returns false if the topic never had transactions on this kind of broker.
 bool broker_txn_start_read(const struct broker_topic *topic, uint64_t *start);
-// Reads the highest committed transactions from the same property.
+// Reads the highest committed transactions from the property that broker_txn_start_read reads.
 void broker_txn_highest_read(struct broker_txn_buffer *self);
-// The topic is deleted.
+// Removes the snapshot of a topic that is being deleted.
 void broker_txn_snapshot_remove(const struct broker_txn_buffer *self);
 
 // replay.c: reads the outcome of transactions from the log, beginning at the ordinal `first`.
@@ -160,20 +161,20 @@ void broker_txn_replay(struct broker_txn_buffer *self, uint64_t first);
 bool broker_txn_outcome_read(const struct proto_ml_property *property, struct broker_txn_id *id,
                              bool *commits);
 
-// outcomes.c
-// A replay has read a message of a transaction that has no known marker.
+// outcomes.c Called when a replay has read a message of a transaction that has no known marker.
 void broker_txn_outcome_seek(struct broker_txn_buffer *self, const struct broker_txn_id *id,
                              uint64_t ordinal);
 void broker_txn_outcome_found(struct broker_txn_buffer *self, const struct broker_txn_id *id);
 // Stops looking for the markers that cannot be among the unread entries.
 void broker_txn_outcomes_narrow(struct broker_txn_buffer *self);
-// The replay has ended, so the outcomes that it still looks for are unknown.
+// Called when the replay has ended. The outcomes that it still looks for become unknown.
 void broker_txn_outcomes_give_up(struct broker_txn_buffer *self);
 void broker_txn_outcomes_clear(struct broker_txn_buffer *self);
-// A replay has passed by these entries, which may come back.
+// Records that a replay has skipped these entries, which may come back.
 void broker_txn_gap_add(struct broker_txn_buffer *self, uint64_t first, uint64_t last);
 bool broker_txn_gap_has(const struct broker_txn_buffer *self, uint64_t ordinal);
-// This entry of a gap is back. Lowers what is known, so that the rest of the gap is replayed.
+// Called when this entry of a gap is readable again. Reduces the known range, so that the rest of
+// the gap is replayed.
 void broker_txn_gap_reopen(struct broker_txn_buffer *self, uint64_t ordinal);
 // Returns the ordinal of the transaction's first message if its outcome is unknown, or 0.
 uint64_t broker_txn_outcome_unknown_from(const struct broker_txn_buffer *self,

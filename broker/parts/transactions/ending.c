@@ -79,8 +79,8 @@ static void outcome_note(struct broker_txn_marker *marker) {
         marker->commits ? RT_BYTES_LITERAL("commit") : RT_BYTES_LITERAL("abort"), on_noted);
 }
 
-// Without messages there is no outcome to store. The record is written as it is, which fails for a
-// former owner. So it is on a shadow topic.
+// Checks that this broker still owns a terminated or shadow topic, by rewriting its record
+// unchanged, which fails for a former owner. Without messages there is no outcome to store.
 static void ownership_check(struct broker_txn_marker *marker) {
     managed_ledger_rewrite(marker->buffer->part.topic->log, &marker->op, on_noted);
 }

@@ -1,12 +1,12 @@
-// Answers to requests that end transactions. Private to this folder.
+// Replies to requests that end transactions. Private to this folder.
 #ifndef GEMINGA_BROKER_PARTS_TRANSACTIONS_ENDS_H
 #define GEMINGA_BROKER_PARTS_TRANSACTIONS_ENDS_H
 
 #include "broker/parts/transactions/transactions.h"
 
-// Complete requests in a later turn.
+// Completes the request in a later turn.
 void broker_txn_end_answer(struct broker_topic *topic, struct broker_txn_end *end, rt_err err);
-// All of the list, which is empty then.
+// Completes all requests of the list, which is empty then.
 void broker_txn_ends_answer(struct broker_topic *topic, struct rt_list *ends, rt_err err);
 
 #endif

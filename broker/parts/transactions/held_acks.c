@@ -3,7 +3,7 @@
 #include <string.h>
 
 // WORDS of an acknowledged batch have a bit for each remaining message. Missing words are all ones,
-// but the bits behind the last message are 0.
+// but the bits after the last message are 0.
 
 static uint64_t word_of(const uint64_t *words, size_t count, size_t i) {
     return i < count ? words[i] : UINT64_MAX;
@@ -15,7 +15,8 @@ static uint32_t size_of(const uint64_t *words, size_t count) {
     return count ? (uint32_t)(count * 64) - (uint32_t)__builtin_clzll(words[count - 1]) : 0;
 }
 
-// Whether both acknowledge the same message of a batch with this number of messages. 0: not known.
+// Returns whether `a` and `b` acknowledge a common message of a batch. `messages` is the size of
+// the batch, or 0 if that is not known.
 static bool overlap(const uint64_t *a, size_t a_count, const uint64_t *b, size_t b_count,
                     uint32_t messages) {
     uint32_t a_size = size_of(a, a_count), b_size = size_of(b, b_count);
@@ -130,7 +131,7 @@ static void ack_hold(struct broker_held_acks *self, struct broker_acking_txn *tx
     txn->acks = ack;
 }
 
-// Forgets the newest acknowledgements, and the transaction if it has no others.
+// Forgets the `count` newest acknowledgements, and the transaction if it has no others.
 static void undo(struct broker_held_acks *self, struct broker_acking_txn *txn, size_t count) {
     while (count--) {
         struct broker_held_ack *ack = txn->acks;

@@ -48,7 +48,7 @@ void broker_held_acks_fini(struct broker_held_acks *self);
 struct broker_acking_txn *broker_held_acks_find(const struct broker_held_acks *self,
                                                 const struct broker_txn_id *id);
 
-// An acknowledgement of a request, with the ordinal of its entry. 0: the entry was trimmed.
+// One acknowledgement of a request, with the ordinal of its entry, or 0 if the entry was trimmed.
 struct broker_ack_request {
     uint64_t ordinal;
     const uint64_t *words;
@@ -60,16 +60,16 @@ struct broker_ack_request {
 bool broker_held_acks_add(struct broker_held_acks *self, const struct broker_acks *acks,
                           const struct broker_txn_id *id, const struct broker_ack_request *requests,
                           size_t count);
-// The same for everything up to an entry.
+// Like broker_held_acks_add, for a cumulative acknowledgement.
 bool broker_held_acks_add_upto(struct broker_held_acks *self, const struct broker_acks *acks,
                                const struct broker_txn_id *id,
                                const struct broker_ack_request *request);
 // Forgets the transaction.
 void broker_held_acks_drop(struct broker_held_acks *self, struct broker_acking_txn *txn);
 
-// Whether the whole entry is held. The caller sets *left to the messages of the batch that have no
-// acknowledgement outside of transactions, NULL: all of them. If some are held, *left is replaced
-// by the other messages, which are valid until the next call.
+// Returns whether the whole entry is held. The caller sets *left to the messages of the batch that
+// have no acknowledgement outside of transactions, or to NULL for all. If some are held, *left is
+// replaced by the other messages, which are valid until the next call.
 bool broker_held_acks_hold(struct broker_held_acks *self, uint64_t ordinal,
                            const struct broker_batch_acks **left);
 

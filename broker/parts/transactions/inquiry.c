@@ -13,7 +13,7 @@ static void on_loop_stop(struct broker_common *common) {
     rt_free(rt_container_of(common, struct inquirer, common));
 }
 
-// No topic has this part. It names the state of the loop.
+// No topic has this feature. It only serves as the key of the loop's state.
 static const struct broker_part_kind inquirer_kind = {.name = "txn_inquirer",
                                                       .on_loop_stop = on_loop_stop};
 

@@ -69,7 +69,8 @@ void broker_txn_outcomes_narrow(struct broker_txn_buffer *self) {
     }
 }
 
-// The end of the log stands for the marker, so the outcome is kept for as long as the messages.
+// Aborts the sought transactions of another installation. The end of the log stands for the marker,
+// so the outcome is kept for as long as the messages.
 static void foreign_abort(struct broker_txn_buffer *self) {
     struct managed_ledger *log = self->part.topic->log;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(log));
@@ -106,7 +107,7 @@ void broker_txn_outcomes_clear(struct broker_txn_buffer *self) {
     rt_buf_fini(&self->gaps);
 }
 
-// Returns NULL behind the last one.
+// Returns NULL if `index` is past the last gap.
 static struct gap *gap_at(const struct broker_txn_buffer *self, size_t index) {
     struct gap *gaps = (void *)self->gaps.data;
     return index < self->gaps.size / sizeof(*gaps) ? &gaps[index] : NULL;

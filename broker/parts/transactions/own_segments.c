@@ -43,7 +43,7 @@ static void forget(struct broker_own_segments *self, struct broker_own_segment *
     rt_free(segment);
 }
 
-// Keeps only the knowledge of what is stored.
+// Drops the plan, and keeps only the knowledge of which segments are stored.
 static void reset(struct broker_own_segments *self) {
     for (struct broker_own_segment *at = self->items; at; at = at->hh.next) {
         at->is_named = false;

@@ -24,7 +24,8 @@ void broker_own_segments_fini(struct broker_own_segments *self);
 
 // READING
 
-// Takes a message, unless it is no segment of this topic. No value: the segment was deleted.
+// Takes a message, unless it is no segment of this topic. An empty value means that the segment was
+// deleted.
 void broker_own_segments_take(struct broker_own_segments *self, struct rt_bytes topic,
                               struct rt_bytes key, struct rt_bytes value);
 // Replaces a head by the whole snapshot if all its segments were taken. Returns false if one is
@@ -37,12 +38,12 @@ bool broker_own_segments_join(struct broker_own_segments *self, struct rt_buf *r
 // true if it needs segments, because it has more than `size_max` bytes.
 bool broker_own_segments_plan(struct broker_own_segments *self,
                               const struct broker_txn_snapshot *snapshot, size_t size_max);
-// Returns false if no write is due. Appends to `key`. An empty record deletes the key. Without a
-// plan all segments are deleted.
+// Gets the next write that is due, or returns false. Appends to `key`. An empty record deletes the
+// key. Without a plan all segments are deleted.
 bool broker_own_segments_next(struct broker_own_segments *self, struct rt_bytes topic,
                               struct rt_buf *key, struct rt_bytes *record);
-// That write has succeeded. Returns true if it was the snapshot or its head. After a failure the
-// next call is a new plan.
+// Called when the write from broker_own_segments_next has succeeded. Returns true if it was the
+// snapshot or its head. After a failure the next call must make a new plan.
 bool broker_own_segments_written(struct broker_own_segments *self);
 
 #endif

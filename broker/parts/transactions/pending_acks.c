@@ -25,8 +25,8 @@ struct pending_acks {
     struct broker_held_acks held;
     struct broker_ended_txns ended;
     struct rt_list acks, ends;  // requests that wait for the log
-    // The records in the log count: it was found when the topic was loaded, and the subscription
-    // was not reset since.
+    // The records in the log are to be applied: it was found when the topic was loaded, and the
+    // subscription was not reset since.
     bool is_replaying;
     bool is_discarding;      // after a reset, until it is stored that the records do not count
     struct rt_list flushes;  // struct managed_op that wait for this
@@ -127,7 +127,8 @@ static bool hold(struct pending_acks *self, const struct broker_txn_id *id, bool
     return is_held;
 }
 
-// The consumers have nothing more to do with these entries, unless the transaction is aborted.
+// Takes the held entries away from their consumers, which get them again only if the transaction is
+// aborted.
 static void release(struct pending_acks *self, const struct broker_txn_ack *ack) {
     struct broker_subscription *subscription = self->subscription;
     for (size_t i = 0; i < ack->count && !ack->is_cumulative; i++) {
@@ -196,8 +197,8 @@ static int ordinal_compare(const void *a, const void *b) {
     return (one > other) - (one < other);
 }
 
-// Delivers again what no other transaction holds. After a cumulative acknowledgement the client
-// asks for it, unless a consumer has come since that never got the entries.
+// Redelivers what no other transaction holds. After a cumulative acknowledgement the client
+// requests redelivery itself, unless a consumer has connected since that never got the entries.
 static void items_return(struct pending_acks *self, struct broker_acking_txn *txn) {
     struct broker_subscription *subscription = self->subscription;
     size_t count = 0;
@@ -281,8 +282,8 @@ static void abort_forgotten(struct pending_acks *self) {
     txn_end(self, oldest, false, NULL);
 }
 
-// The subscription has nothing of the transaction. The topic may have another owner by now, which
-// has, and only a write that is fenced would show that. So a commit leaves a marker in the topic.
+// Ends a transaction of which the subscription has nothing. The topic may have a new owner that has
+// some of it, which only a fenced write would show. So a commit writes a marker to the topic.
 static void unknown_end(struct broker_topic *topic, struct broker_txn_end *end) {
     if (end->commits) return broker_txn_end_on_topic(topic, end);
     broker_txn_end_answer(topic, end, RT_OK);
@@ -344,7 +345,7 @@ void broker_txn_cursor_flush(const struct broker_subscription *subscription, str
 
 // LIFE
 
-// While the log is read, acknowledgements count without a record.
+// Applies a record during the replay of the log, without appending a new one.
 static void on_record(struct broker_ack_log *log, const struct broker_ack_record *record) {
     struct pending_acks *self = rt_container_of(log, struct pending_acks, log);
     struct broker_acking_txn *txn = broker_held_acks_find(&self->held, &record->id);
@@ -552,7 +553,7 @@ static void on_subscription_open(struct broker_subscription *subscription) {
     broker_ack_log_search(&search->base);
 }
 
-// Commits from before would acknowledge entries again that are to be delivered again.
+// Discards the log, since earlier commits would acknowledge entries that are to be delivered again.
 static void on_cursor_reset(struct broker_subscription *subscription) {
     struct pending_acks *self = acks_find(pending_of(subscription->topic), subscription);
     if (!self || self->log.state == BROKER_ACK_LOG_NONE) return;

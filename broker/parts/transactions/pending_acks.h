@@ -14,8 +14,9 @@ struct broker_txn_ack {
     bool is_cumulative;
     const struct broker_entry_id *ids;  // borrowed during the call
     size_t count;
-    // RT_EREFUSED: `refusal` says why, and nothing has changed. After any other error it is not
-    // known whether the acknowledgement was stored, and the client has to abort the transaction.
+    // With RT_EREFUSED, `refusal` says why, and nothing has changed. After any other error it is
+    // not known whether the acknowledgement was stored, and the client has to abort the
+    // transaction.
     void (*done)(struct broker_txn_ack *ack, rt_err err);
     struct broker_refusal refusal;
     struct rt_list link;  // private from here
@@ -28,8 +29,8 @@ struct broker_txn_ack {
 };
 void broker_txn_ack(struct broker_subscription *subscription, struct broker_txn_ack *ack);
 
-// As managed_cursor_flush for the cursor of a durable subscription, and it is cancelled in the same
-// way. After a reset it also waits until the commits from before cannot be applied again.
+// Like managed_cursor_flush, for the cursor of a durable subscription, and cancelled in the same
+// way. After a reset it also waits until earlier commits cannot be applied again.
 void broker_txn_cursor_flush(const struct broker_subscription *subscription, struct managed_op *op,
                              managed_op_done_fn *done);
 

@@ -22,7 +22,7 @@
 #include "runtime/log.h"
 #include "runtime/backoff.h"
 
-// SEARCHES_MAX: after so many attempts to read the former snapshot the log is read instead.
+// After SEARCHES_MAX attempts to read the former snapshot, the log is read instead.
 enum { SEARCHES_MAX = 3, METADATA_ROOM = 256 };
 
 static const char start_key[] = BROKER_TXN_START_KEY;
@@ -36,8 +36,8 @@ static const struct broker_ledger_list *spans_of(const struct broker_txn_buffer 
     return managed_ledger_spans(self->part.topic->log);
 }
 
-// A snapshot that is being read or written. This may end after the buffer: another topic has the
-// snapshots, and perhaps it cannot be used before this one is closed.
+// A read or write of a snapshot. It may outlive the buffer: the snapshots are in another topic,
+// which perhaps cannot be used before this one is closed.
 struct broker_txn_call {
     struct broker_snapshot_get get;
     struct broker_snapshot_put put;
@@ -50,7 +50,7 @@ static struct broker_txn_call *call_new(struct broker_txn_buffer *self) {
     return self->call;
 }
 
-// Returns NULL if the topic was closed.
+// Frees the call, and returns its buffer, or NULL if the topic was closed.
 static struct broker_txn_buffer *call_end(struct broker_txn_call *call) {
     struct broker_txn_buffer *self = call->buffer;
     if (self) self->call = NULL;
@@ -67,7 +67,7 @@ void broker_txn_preparation_end(struct broker_txn_buffer *self) {
     broker_topic_drop(self->part.topic);
 }
 
-// An operation has ended.
+// Called when an operation has ended.
 static void go_on(struct broker_txn_buffer *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_busy = false;
@@ -137,7 +137,7 @@ void broker_txn_highest_read(struct broker_txn_buffer *self) {
 
 // READING THE FORMER SNAPSHOT
 
-// Returns the ordinal from which on the log has to be replayed.
+// Applies a snapshot, and returns the ordinal from which the log has to be replayed.
 static uint64_t snapshot_take(struct broker_txn_buffer *self, struct rt_bytes record) {
     const struct broker_ledger_list *spans = spans_of(self);
     struct broker_txn_snapshot snapshot;
@@ -186,7 +186,7 @@ static void on_snapshot(struct broker_snapshot_get *get, rt_err err, struct rt_b
     if (is_unknown && self->is_known) return go_on(self);
     self->is_complete = true;
     if (!err) first = snapshot_take(self, record);
-    // Without a start and a snapshot there never was a transaction.
+    // A topic with neither a start property nor a snapshot never had a transaction.
     bool replays = self->has_start || err != RT_ENOTFOUND;
     if (replays && (!self->known_from || first < self->known_from)) {
         self->is_busy = false;
@@ -201,7 +201,8 @@ static void snapshot_get(struct broker_txn_buffer *self) {
     struct broker_txn_call *call = call_new(self);
     call->get.done = on_snapshot;
     if (!snapshots) return on_snapshot(&call->get, RT_EUNSUPPORTED, RT_BYTES(NULL, 0));
-    // The search reads the snapshots of the whole namespace, and an empty log has no transactions.
+    // Skips the search for an empty log, which has no transactions. It would read the snapshots of
+    // the whole namespace.
     if (!self->has_start &&
         broker_ledger_list_first(spans_of(self)) == broker_ledger_list_last(spans_of(self)))
         return on_snapshot(&call->get, RT_ENOTFOUND, RT_BYTES(NULL, 0));
@@ -227,7 +228,7 @@ static int marker_compare(const void *a, const void *b) {
 
 static void on_put(struct broker_snapshot_put *put, bool is_stored);
 
-// Returns false if the snapshot needs no more writes.
+// Starts the next write of the snapshot. Returns false if it needs no more.
 static bool put_next(struct broker_txn_buffer *self) {
     const struct broker_topic *topic = self->part.topic;
     struct rt_buf key = {0};
@@ -306,7 +307,7 @@ static void prepared(struct broker_txn_buffer *self) {
     broker_topic_resume(self->part.topic);
 }
 
-// Returns true if an operation is needed, which is `run` then.
+// Returns true, and sets `run`, if an operation is needed.
 static bool next_step(struct broker_txn_buffer *self,
                       void (**run)(struct broker_txn_buffer *self)) {
     struct broker_snapshots *snapshots = snapshots_of(self);

@@ -40,8 +40,8 @@ static void outcomes_take(struct broker_txn_buffer *self) {
     }
 }
 
-// Commits behind the range may have been forgotten. If an unread entry leaves the outcome of a
-// transaction open, the replay goes on until it has found the marker.
+// Adjusts the end of the replay. Commits after the range may have been forgotten, so if an unread
+// entry leaves a transaction's outcome open, the replay goes on until it has found the marker.
 static void range_adjust(struct broker_txn_buffer *self) {
     if (self->end < self->known_from && self->next > self->end) {
         broker_txn_outcomes_narrow(self);
@@ -66,9 +66,9 @@ static void go_on(struct broker_txn_buffer *self) {
     self->advance(self);
 }
 
-// Passes by an entry that cannot be read: it is damaged in all copies, or its whole ledger
-// is in tiered storage. If it was a marker, its transaction counts as open or has an unknown
-// outcome (outcomes.c), until it is ended again.
+// Skips an entry that cannot be read: it is damaged in all copies, or its whole ledger is in tiered
+// storage. If it was a marker, its transaction counts as open or has an unknown outcome
+// (outcomes.c), until it is ended again.
 static void pass_by(struct broker_txn_buffer *self, uint64_t first, rt_err err) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->part.topic->log);
     const struct proto_ml_position position = broker_position_of(spans, first);
@@ -88,7 +88,7 @@ static void pass_by(struct broker_txn_buffer *self, uint64_t first, rt_err err) 
     self->scan.next = last + 1;
 }
 
-// Entries that were not trimmed are lost with the markers among them.
+// Missing entries that were not trimmed are lost, and so are any markers among them.
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct broker_txn_buffer *self = rt_container_of(scan, struct broker_txn_buffer, scan);
     if (gap.cause != RT_ENOTFOUND) {

@@ -12,7 +12,7 @@
 
 void broker_txn_restored_commit_write(struct broker_txn_id id, int64_t last_ledger,
                                       struct rt_buf *out);
-// `ledger` has the first message of the transaction.
+// `ledger` is the one with the first message of the transaction.
 bool broker_txn_is_restored_commit(const struct proto_ml_info *info, struct broker_txn_id id,
                                    int64_t ledger);
 

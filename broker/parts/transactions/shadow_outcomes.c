@@ -25,7 +25,8 @@ struct open_txn {
 struct outcomes {
     struct broker_part part;
     struct broker_ordinal_set committed, aborted;  // messages
-    // The current scan has read from `first` to before `scan.next`, and found no marker of `open`.
+    // The current scan has read from `first` up to but not including `scan.next`, and found no
+    // marker for the transactions in `open`.
     uint64_t first;
     struct open_txn *open;  // uthash by id
     uint64_t unread;        // the last entry that the scan has passed unread; 0: none
@@ -96,8 +97,8 @@ static void recorded_take(struct outcomes *self) {
     }
 }
 
-// No marker follows for the transactions that another installation has left open. But an entry
-// that could not be read may be a commit.
+// Ends the transactions that another installation has left open, since no marker follows for them.
+// But an entry that could not be read may be a commit.
 static void foreign_end(struct outcomes *self) {
     const struct broker_topic *topic = self->part.topic;
     struct open_txn *txn, *next;
@@ -164,7 +165,8 @@ static bool is_rescan_due(const struct outcomes *self, uint64_t ordinal) {
     return ordinal <= self->unread && is_at_end(self) && age_ns >= RESCAN_MS * RT_NS_PER_MS;
 }
 
-// This broker's setting alone does not show that: the source's broker may have coordinators.
+// Returns whether the entry's transaction cannot end, as the source was loaded without
+// coordinators. This broker's setting alone does not show that: the source's broker may have them.
 static bool is_suspended(const struct outcomes *self, uint64_t ordinal) {
     const struct broker_topic *topic = self->part.topic;
     return !topic->settings.transacts &&
@@ -242,7 +244,7 @@ struct release {
     char ledger[24];
 };
 
-// After a failure the shadows wait until the next load.
+// After a failure the shadow topics wait until the next load of the source.
 static void on_released(struct managed_op *op, rt_err err) {
     struct release *self = rt_container_of(op, struct release, op);
     (void)err;

@@ -115,7 +115,8 @@ rt_err broker_snapshot_parts_join(struct broker_snapshot_parts *self) {
     self->lacks_own = !broker_own_segments_join(&self->own, &self->whole);
     if (!self->index.size) return self->whole.size ? RT_OK : RT_ENOTFOUND;
     rt_err err = join(self, &arena, &joined);
-    // After the setting was changed there are both, and the older one is out of date.
+    // After the segmentation setting was changed, both forms of snapshot exist, and the older one
+    // is out of date.
     bool is_old = !err && self->whole.size &&
                   !broker_txn_snapshot_decode(rt_buf_bytes(&self->whole), &arena, &whole) &&
                   broker_position_compare(whole.last_readable, joined.last_readable) > 0;

@@ -159,7 +159,7 @@ static void on_looked(struct meta_record_op *op, rt_err err) {
         broker_snapshot_space_resume(space);
 }
 
-// Looks first whether the topics exist, because a reader would create them.
+// Checks first whether the topics exist, because a reader would create them.
 static void topics_look(struct broker_snapshot_space *space) {
     struct rt_buf path = {0};
     rt_buf_print(&path, "/managed-ledgers/%s/persistent/%s", space->name,

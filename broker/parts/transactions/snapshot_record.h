@@ -30,11 +30,11 @@ void broker_txn_snapshot_encode(const struct broker_txn_snapshot *snapshot, stru
 rt_err broker_txn_snapshot_decode(struct rt_bytes bytes, struct rt_arena *arena,
                                   struct broker_txn_snapshot *snapshot);
 
-// THE HEAD of a snapshot with segments of our own (own_segments.h). It begins with a snapshot that
-// has no transactions and the position -1:-1. Apache's brokers read no further, so they
-// replay the whole log. Then follow the version 1 as a byte, `rest`, the number of digests as a
-// varint, and their halves in big-endian. A segment is a snapshot with the same position and an
-// empty topic name.
+// THE HEAD of a snapshot with Geminga's own segments (own_segments.h). It begins with a snapshot
+// that has no transactions and the position -1:-1. Apache's brokers read no further, so they replay
+// the whole log. Then follow the version 1 as a byte, `rest`, the number of digests as a varint,
+// and their halves in big-endian. A segment is a snapshot with the same position and an empty topic
+// name.
 struct broker_txn_digest {
     uint64_t high, low;  // the first 16 bytes of the segment's SHA-256
 };
@@ -44,7 +44,7 @@ struct broker_txn_head {
     size_t count;
 };
 void broker_txn_head_encode(const struct broker_txn_head *head, struct rt_buf *out);
-// RT_EPROTO, also for a whole snapshot.
+// Fails with RT_EPROTO if the bytes are no valid head, for example a whole snapshot.
 rt_err broker_txn_head_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct broker_txn_head *head);
 

@@ -8,8 +8,8 @@
 // LOOK_S: without a client, requests fail after this time.
 enum { IDLE_S = 30, LOOK_S = 5, SEND_MS = 10000 };
 
-// The consumers of a topic that has just loaded wait for the search for its snapshot. The search
-// leaves a silent broker after at most two of these intervals.
+// The keep-alive interval is short, since the consumers of a newly loaded topic wait for the search
+// for its snapshot. The search leaves a silent broker after at most two intervals.
 enum { KEEP_ALIVE_MS = 3000 };
 
 // SPACES

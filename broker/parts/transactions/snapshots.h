@@ -26,8 +26,8 @@ struct broker_snapshots {
     struct rt_loop *loop;
     struct replication_remotes *remotes;
     struct replication_remote_user user;
-    // A snapshot is taken when this many transactions have ended since the last one, or when one
-    // has and it is older than this.
+    // A snapshot is taken when `changes_max` transactions have ended since the last one, or when at
+    // least one has and the last snapshot is older than `age_max_ns`.
     unsigned changes_max;
     uint64_t age_max_ns;
     struct broker_snapshot_space *spaces;  // uthash by "tenant/namespace"
@@ -49,12 +49,13 @@ struct broker_snapshot_put {
 void broker_snapshot_put(struct broker_snapshots *self, const struct broker_topic *topic,
                          struct rt_bytes key, struct rt_bytes record,
                          struct broker_snapshot_put *put);
-// The topic is deleted. Looking for segments takes a pass over the snapshots of the namespace.
+// Removes the snapshot of a deleted topic. Looking for segments takes a pass over the snapshots of
+// the namespace.
 void broker_snapshot_remove(struct broker_snapshots *self, const struct broker_topic *topic,
                             bool may_have_segments);
 
-// Reads the latest snapshot of a topic. `done` is called once, in a later turn. RT_ENOTFOUND: there
-// is none. RT_EUNSUPPORTED: it makes no sense.
+// Reads the latest snapshot of a topic. `done` is called once, in a later turn. Fails with
+// RT_ENOTFOUND if there is none, and with RT_EUNSUPPORTED if it is malformed.
 struct broker_snapshot_get {
     void (*done)(struct broker_snapshot_get *get, rt_err err, struct rt_bytes record);
     struct broker_own_segments segments;  // that are stored; `done` has to free them
@@ -64,7 +65,8 @@ struct broker_snapshot_get {
 void broker_snapshot_get(struct broker_snapshots *self, const struct broker_topic *topic,
                          struct broker_snapshot_get *get);
 
-// Each namespace with transactions. The topic's existence is read from the metadata service.
+// The state of one namespace with transactions. Whether its snapshot topic exists is read from the
+// metadata service.
 struct broker_snapshot_space {
     UT_hash_handle hh;
     struct broker_snapshots *owner;
@@ -79,7 +81,7 @@ struct broker_snapshot_space {
     struct client_consumer *reader;
     struct client_consumer_owner reader_owner;
     struct client_more more;
-    // is_waiting: for a client.
+    // `is_waiting` means waiting for a client.
     bool is_asking, has_arrived, is_passing, is_waiting, has_failed;
     unsigned looked;                        // at these first ones of broker_snapshot_topics
     bool is_there[BROKER_SNAPSHOT_TOPICS];  // they exist
@@ -103,9 +105,10 @@ void broker_snapshots_stop(struct broker_common *common);
 void broker_snapshot_space_read(struct broker_snapshot_space *space);
 // Ends a pass that gets no messages any more, so that topics do not wait for it for ever.
 void broker_snapshot_space_check(struct broker_snapshot_space *space);
-// There is a client now, or the requests that wait for it fail.
+// Resumes the requests that wait for a client, or fails them if there still is none.
 void broker_snapshot_space_resume(struct broker_snapshot_space *space);
-// snapshots.c: the space holds the client while it uses it. Returns NULL if there is none now.
+// snapshots.c: returns the client, which the namespace holds while it uses it, or NULL if there is
+// none now.
 struct client *broker_snapshot_client(struct broker_snapshot_space *space);
 void broker_snapshot_space_maybe_free(struct broker_snapshot_space *space);
 

@@ -20,7 +20,7 @@ struct broker_txn_stats {
     struct proto_ml_position last_readable;
     uint64_t snapshot_ms;                   // wall clock of the latest snapshot; 0: none
     uint64_t replay_began_ms, replayed_ms;  // 0: nothing was replayed
-    // The oldest open transaction, which holds back the messages behind its first one.
+    // The oldest open transaction, which holds back the messages after its first one.
     struct broker_txn_id oldest;  // valid if open > 0
     uint64_t oldest_ms;  // how long it has done so since the topic was loaded; 0: none is open
     const struct broker_txn_watermark *watermarks;  // uthash by coordinator
@@ -30,8 +30,8 @@ bool broker_txn_is_used(const struct broker_topic *topic);
 // Number of aborted transactions whose messages may still be stored.
 uint64_t broker_txn_aborted_count(const struct broker_topic *topic);
 void broker_txn_topic_stats(const struct broker_topic *topic, struct broker_txn_stats *stats);
-// Returns false if the topic does not know the transaction. `first`: position of its first message;
-// -1:-1: it is not known any more.
+// Returns false if the topic does not know the transaction. Sets `first` to the position of its
+// first message, or to -1:-1 if that is not known any more.
 bool broker_txn_on_topic(const struct broker_topic *topic, const struct broker_txn_id *id,
                          struct proto_ml_position *first, bool *is_aborted);
 
@@ -46,11 +46,12 @@ void broker_txn_ack_stats(const struct broker_subscription *subscription,
                           struct broker_ack_stats *stats);
 // Returns the log of the acknowledgements. NULL: it does not exist, or is being opened.
 const struct managed_ledger *broker_txn_ack_ledger(const struct broker_subscription *subscription);
-// Returns false if the transaction has acknowledged nothing here. `upto`: its cumulative
-// acknowledgement; -1:-1: it has none.
+// Returns false if the transaction has acknowledged nothing here. Sets `upto` to its cumulative
+// acknowledgement, or to -1:-1 if it has none.
 bool broker_txn_on_subscription(const struct broker_subscription *subscription,
                                 const struct broker_txn_id *id, struct proto_ml_position *upto);
-// Whether a transaction has acknowledged the entry. index -1: or any message of it.
+// Whether a transaction has acknowledged the message `index` of the entry, or with -1 any of its
+// messages.
 bool broker_txn_holds_entry(const struct broker_subscription *subscription, uint64_t ordinal,
                             int64_t index);
 // Adds the entries of which transactions have acknowledged a message.

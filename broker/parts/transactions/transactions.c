@@ -26,8 +26,8 @@
 #include "proto/decimal.h"
 #include "runtime/log.h"
 
-// REPORT_MS: a transaction that holds messages back for so long is logged once.
-// REPLAY_INTERVAL_MS: between replays of entries that come and go.
+// A transaction that holds messages back for REPORT_MS is logged once. REPLAY_INTERVAL_MS is the
+// pause between replays of entries that are readable only at times.
 enum { MOVE_ENTRIES = 10000, REPORT_MS = 60000, REPLAY_INTERVAL_MS = 1000 };
 
 static struct broker_txn_buffer *buffer_of(const struct broker_part *part) {
@@ -106,7 +106,7 @@ static void taken_over(struct broker_topic *topic) {
     buffer_add(topic)->is_taken_over = true;
 }
 
-// Without a coordinator the buffer serves txns_trim.
+// Without a coordinator the buffer is still added, because txns_trim needs it.
 static void markers_keep(struct broker_topic *topic) {
     (void)buffer_add(topic);
     broker_txn_shadows_release(topic);
@@ -325,8 +325,8 @@ static void on_periodic_check(struct broker_part *part) {
     broker_txn_buffer_advance(self);
 }
 
-// Ties keep the markers of messages that stay (ending.c, replay.c). Without knowing where each open
-// transaction begins, any later ledger may be needed.
+// Limits trimming unless it is known where each open transaction begins, since any later ledger may
+// then be needed. Otherwise ties keep the markers of messages that stay (ending.c, replay.c).
 static bool txns_trim(struct broker_part *part, uint64_t *consumed) {
     const struct broker_txn_buffer *self = buffer_of(part);
     if (part->topic->settings.transacts && self->is_known && !self->unread) return true;

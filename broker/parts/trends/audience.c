@@ -30,7 +30,8 @@ static struct rt_bytes without(struct rt_bytes text, const char *prefix) {
                                                            : text;
 }
 
-// The topic has %XX for some bytes of the queue's name. A plus stands for itself, unlike in a URL.
+// Decodes the queue's name from the topic's, which has %XX for some bytes. A plus stands for
+// itself, unlike in a URL.
 static void queue_name_append(struct rt_bytes local, struct rt_buf *name) {
     struct rt_buf encoded = {0};
     for (size_t i = 0; i < local.size; i++)

@@ -23,17 +23,18 @@ static inline bool broker_audience_is_of_kafka(enum broker_audience audience) {
     return audience == BROKER_AUDIENCE_KAFKA_GROUP || audience == BROKER_AUDIENCE_SHARE_GROUP;
 }
 
-// Whether its members lease single messages (broker/names/share_groups.h).
+// Whether the audience's members lease single messages (broker/names/share_groups.h).
 static inline bool broker_audience_leases(enum broker_audience audience) {
     return audience == BROKER_AUDIENCE_SHARE_GROUP || audience == BROKER_AUDIENCE_POP_GROUP;
 }
 
-// Whether it commits offsets at a coordinator, so that the subscription is a mirror.
+// Whether the audience commits offsets at a coordinator, so that the subscription is a mirror.
 static inline bool broker_audience_commits(enum broker_audience audience) {
     return audience == BROKER_AUDIENCE_KAFKA_GROUP || audience == BROKER_AUDIENCE_ROCKETMQ_GROUP;
 }
 
-// Appends the name by which its users know it: the group, the queue, or "$share/NAME/FILTER".
+// Appends the name by which users know the subscription: the group, the queue, or
+// "$share/NAME/FILTER".
 void broker_audience_name(const struct broker_subscription *subscription, struct rt_buf *name);
 // Returns the messages that clients have got and not acknowledged, without a queue's read-ahead.
 uint64_t broker_audience_unacked(const struct broker_subscription *subscription);

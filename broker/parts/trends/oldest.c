@@ -13,7 +13,8 @@ struct searches {
     unsigned running;
 };
 
-// It has names, since its subscription and, while it waits, its topic may go away.
+// A search refers to its subscription and topic by name, since the subscription and, while the
+// search waits, the topic may go away.
 struct search {
     struct rt_list link;
     struct broker_topics *topics;

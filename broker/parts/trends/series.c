@@ -12,7 +12,7 @@ enum {
 };
 #define PEAK_DECAY 0.95  // for each round
 
-// Equal samples, from behind the run before it up to `last_step`.
+// A run of equal samples, from the end of the previous run up to `last_step`.
 struct run {
     uint32_t last_step;
     float values[TREND_STATS];
@@ -76,7 +76,7 @@ static struct trend_series *series_find(const struct trend_table *table, struct 
     return series;
 }
 
-// Returns NULL if there is no room.
+// Returns NULL if the table is full, or the rate is too low for admission.
 static struct trend_series *series_admit(struct trend_table *table, struct rt_bytes name,
                                          double rate) {
     if (HASH_COUNT(table->series) >= table->capacity || rate < table->admission_rate) {

@@ -22,7 +22,7 @@ struct trend_sample {
     double values[TREND_STATS];
 };
 
-// Zeroed at first, but for `capacity`.
+// Zero-initialized, except for `capacity`.
 struct trend_table {
     size_t capacity;
     struct trend_series *series;  // private from here; uthash by name
@@ -37,8 +37,8 @@ bool trend_sample_is_zero(const struct trend_sample *sample);
 void trend_table_add(struct trend_table *table, struct rt_bytes name,
                      const struct trend_sample *sample);
 void trend_table_end_round(struct trend_table *table, uint32_t step);  // steps must grow
-// Adds the `count` steps up to `step` to `sums`, the oldest first. Steps behind the last round
-// repeat it. Returns false if samples may be missing because the table was full.
+// Adds the `count` steps up to `step` to `sums`, the oldest first. Steps after the last round
+// repeat its sample. Returns false if samples may be missing because the table was full.
 bool trend_table_read(const struct trend_table *table, struct rt_bytes name, uint32_t step,
                       struct trend_sample *sums, size_t count);
 void trend_table_fini(struct trend_table *table);

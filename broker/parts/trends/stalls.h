@@ -8,7 +8,8 @@
 #include "broker/topic/blocked_reason.h"
 
 enum { BROKER_STALL_S = 30 };
-// For a group that commits at intervals. This is the default of Kafka's max.poll.interval.ms.
+// The stall threshold for a group that commits at intervals. It is the default of Kafka's
+// max.poll.interval.ms.
 enum { BROKER_COMMIT_STALL_S = 300 };
 
 void broker_stall_sample(struct broker_subscription *subscription);

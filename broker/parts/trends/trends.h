@@ -16,7 +16,7 @@ struct rt_bytes broker_trend_name(const struct broker_name *topic);
 // The number of steps since the start, at most TREND_STEPS.
 size_t broker_trends_length(const struct broker_topics *topics);
 // Adds the last `count` steps to `sums`. `name` is empty, "tenant/namespace" or a topic's. Returns
-// false if samples may be missing, because busier topics or namespaces took the room.
+// false if samples may be missing, because busier topics or namespaces filled the table.
 bool broker_trends_read(struct broker_topics *topics, enum trend_scope scope, struct rt_bytes name,
                         struct trend_sample *sums, size_t count);
 

@@ -41,7 +41,8 @@ static struct broker_sampled_count tail_of(const struct broker_subscription *sub
                                          in->messages.count - before.messages};
 }
 
-// An entry in front of the tail counts as one message.
+// Estimates the number of messages in the last `entries` entries. An entry before the tail counts
+// as one message.
 static uint64_t estimate(const struct broker_subscription *subscription, uint64_t entries) {
     const struct broker_sampled_count tail = tail_of(subscription);
     const struct broker_acks *acks = broker_subscription_acks(subscription);

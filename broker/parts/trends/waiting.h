@@ -8,8 +8,9 @@
 #include "broker/topic/subscription.h"
 
 void broker_waiting_sample(struct broker_subscription *subscription);  // of a durable one
-// Exact for a mirror. For other groups it reads nothing, and goes by the mean size of the batches
-// behind a position of the last sample. That is exact if the group has not moved since.
+// Returns the number of waiting messages, exactly for a mirror. For other groups it reads nothing,
+// and uses the mean size of the batches after a position of the last sample. That is exact if the
+// group has not moved since.
 uint64_t broker_waiting_count(const struct broker_subscription *subscription);
 
 #endif

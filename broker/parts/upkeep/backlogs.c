@@ -58,9 +58,9 @@ static bool is_too_large(const struct broker_topic *topic, uint64_t done) {
     return max >= 0 && managed_ledger_bytes_behind(topic->log, done) > (uint64_t)max;
 }
 
-// Where the backlog begins that holds up replicators of other clusters. It leaves out what only
-// those clusters can reduce, or both sides would wait for each other for ever: the cursors of our
-// replicators, and replicated subscriptions whose consumers are elsewhere.
+// Returns where the backlog begins that holds up replicators of other clusters. It leaves out what
+// only those clusters can reduce, or both sides would wait for each other for ever: the cursors of
+// local replicators, and replicated subscriptions whose consumers are elsewhere.
 static uint64_t slowest_local(const struct broker_topic *topic) {
     uint64_t done = broker_ledger_list_last(managed_ledger_spans(topic->log));
     for (const struct broker_subscription *item = topic->subscriptions; item;

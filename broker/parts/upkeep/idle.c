@@ -41,8 +41,8 @@ static bool is_being_replicated(const struct broker_topic *topic) {
     return false;
 }
 
-// Whether only a topic without messages and settings is deleted. The broker's staging topics of
-// other topics have no settings of a user.
+// Whether the topic is deleted only if it has neither messages nor settings. Staging topics are
+// exempt, since they have no settings of a user.
 static bool needs_to_be_bare(const struct broker_topic *topic) {
     return !topic->settings.deletes_any_idle && !broker_name_is_staging(&topic->name);
 }
@@ -119,8 +119,8 @@ static void topic_delete(struct broker_topic *topic) {
     broker_topic_discard(topic, &deletion->ending);
 }
 
-// Returns true once `is_so` has been true for this time. `since_ns` is when that began; NULL: it
-// was never true.
+// Returns true once `is_so` has been true for `seconds`. `since_ns` holds when that began, and is
+// NULL if it was never true.
 static bool has_been(bool is_so, uint64_t *since_ns, uint64_t now_ns, uint64_t seconds) {
     if (!since_ns) return false;
     if (!is_so) *since_ns = 0;
@@ -160,7 +160,8 @@ static void subscriptions_expire(struct broker_topic *topic, uint64_t now_ns) {
     }
 }
 
-// Returns where it is noted since when the topic is unused. NULL: it never was, and is not now.
+// Returns the place that stores since when the topic is unused, or NULL if it never was and is not
+// now.
 static uint64_t *idle_since(struct broker_topic *topic, bool is_idle) {
     struct broker_part *part = broker_part_of(topic, &broker_part_idle);
     if (part) return &rt_container_of(part, struct idle, part)->since_ns;
@@ -175,7 +176,8 @@ void broker_idle_reset(struct broker_topic *topic) {
     if (since_ns) *since_ns = 0;
 }
 
-// A mover of delays comes by regularly while messages wait for the topic.
+// Resets the idle time when a mover of delays connects, which it does regularly while messages wait
+// for the topic.
 static void before_producer_add(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
     if (rt_bytes_starts_with(producer->name,

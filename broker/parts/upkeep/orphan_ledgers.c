@@ -30,7 +30,7 @@ static void sweep_end(struct broker_orphans *self, rt_err err) {
 
 static void ledger_next(struct broker_orphans *self);
 
-// Only the read that can lead to a deletion needs a sync.
+// Reads a record. Only the read for a suspect, which can lead to a deletion, needs a sync.
 static void record_read(struct broker_orphans *self, const char *path, meta_record_done_fn *done) {
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     (broker_suspects_have(&self->ledgers.suspects, self->ledgers.id) ? meta_record_follow
@@ -113,7 +113,7 @@ rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_
     return err ? err : proto_pb_decode(message, plain, &self->arena, decoded);
 }
 
-// The bookies' copy of a released ledger (managed_ledger_release) is not named any more.
+// The bookies' copy of a released ledger (managed_ledger_release) does not count as named.
 static void rows_note(struct broker_orphan_ledgers *sweep, const struct proto_ml_info *rows) {
     for (size_t i = 0; i < rows->ledger_count; i++) {
         const struct proto_ml_ledger *item = &rows->ledgers[i];
@@ -124,7 +124,7 @@ static void rows_note(struct broker_orphan_ledgers *sweep, const struct proto_ml
     }
 }
 
-// Sets `is_paged` if only a page can tell.
+// Returns whether the topic's record may name the ledger. Sets `is_paged` if only a page can tell.
 static bool topic_names(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     struct broker_log_record record;
@@ -249,7 +249,8 @@ static void on_topics_folder(struct meta_record_op *op, rt_err err) {
     record_read(self, policies_path(self), on_policies);
 }
 
-// The policies may be in another store, so their absence alone does not count.
+// Checks the namespace's folder of topics. Missing policies alone prove nothing, since they may be
+// in another store.
 static void namespace_read(struct broker_orphans *self, int32_t locator_version) {
     static const char schemas[] = SCHEMAS_ROOT "/";
     struct broker_orphan_ledgers *sweep = &self->ledgers;

@@ -12,7 +12,7 @@
 
 enum { EXPIRY_DAYS = 30, DAY_MS = 24 * 3600 * 1000 };
 
-// It outlives a collector that closes.
+// A deletion of objects. It may outlive the collector.
 struct broker_orphan_erasure {
     struct managed_source_erase erase;
     struct broker_orphans *owner;  // NULL: closed
@@ -126,7 +126,7 @@ static void on_topic(struct broker_ledger_walk *walk, rt_err err) {
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     if (self->closed || (err && err != RT_ENOTFOUND)) return sweep->go_on(self);
     // A slow broker may still make the change that it has announced. The version alone does not
-    // tell, since a topic that was created again counts from 0.
+    // show whether it has, since a topic that was created again counts from 0.
     const char *version = intent_property(self, MANAGED_INTENT_VERSION);
     sweep->is_pending &= *version && walk->version == strtol(version, NULL, 10);
     sweep->has_failed = false;

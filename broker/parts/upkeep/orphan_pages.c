@@ -33,8 +33,8 @@ static void on_policy(struct meta_record_op *op, rt_err err) {
     broker_orphan_objects_erase(self);
 }
 
-// Pages that have outlived the root of all topics are what is left of lost metadata. Zxids tell the
-// order; times do not, since the pages may come from a cluster with another clock.
+// Keeps pages that are older than the root of all topics, since they are what is left of lost
+// metadata. Compares zxids, not times, since the pages may come from a cluster with another clock.
 static void on_root(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_pages *sweep = &self->pages;
@@ -58,9 +58,9 @@ static void root_look(struct broker_orphans *self) {
                      on_root);
 }
 
-// Pages of version 0 were made of objects that another installation has left. If that was
+// Pages of version 0 were made from objects that another installation has left. If that was
 // interrupted, no record has ever named them, and their objects are needed for the next attempt.
-// The folder has a line for each one that a record has named.
+// The folder has a line for each page that a record has named.
 static void on_folder(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     const struct rt_bytes name = rt_bytes_skip(self->objects.path, self->pages.folder.size + 1);

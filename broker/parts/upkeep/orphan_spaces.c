@@ -1,5 +1,5 @@
-// The sweep over the records of namespaces that do not exist. A broker creates them on first use,
-// and so after the deletion if it is slow or its copy of the configuration lags.
+// The sweep over the records of namespaces that do not exist. A broker creates these records on
+// first use, which can be after the deletion if it is slow or its copy of the configuration lags.
 #include <string.h>
 
 #include "broker/parts/upkeep/orphans.h"
@@ -12,8 +12,8 @@
 // Each has a folder for each tenant, and in that a record for each namespace.
 static const char *const roots[] = {BROKER_TOPICS_ROOT, "/namespace", LOCAL_ROOT};
 
-// In the order of their deletion, which ends at a folder with children. These are topics, owners of
-// bundles, or namespaces with a cluster in their name, which need no record.
+// Listed in the order of their deletion, which stops at a folder with children. Children are
+// topics, owners of bundles, or namespaces with a cluster in their name, which need no record.
 static const struct {
     const char *prefix, *suffix;
 } folders[] = {{BROKER_TOPICS_ROOT, "/persistent"}, {BROKER_TOPICS_ROOT, ""}, {"/namespace", ""}};
@@ -45,8 +45,8 @@ static void on_deleted(struct meta_record_op *op, rt_err err) {
     record_delete(self);
 }
 
-// The namespace may have been created again since it was looked for. So the local policies are
-// deleted only as the sweep before has seen them.
+// Deletes the local policies only if they are unchanged since the previous sweep, because the
+// namespace may have been created again since it was looked up.
 static void on_local(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     if (self->closed || err) return space_next(self);

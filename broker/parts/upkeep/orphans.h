@@ -63,9 +63,9 @@ struct broker_orphans {
     // Set by the caller, who zeroes all others.
     const struct managed_context *context;
     uint64_t interval_ms;  // between sweeps; 0: there are none
-    // The ledgers' metadata are on other servers. A restore or a copy of the records leaves them as
-    // they are, so that newer ledgers look like orphans. These are only logged unless
-    // deletes_remote.
+    // `are_remote`: the ledgers' metadata are on other servers. A restore or a copy of the records
+    // leaves them as they are, so newer ledgers look like orphans. Such orphans are only logged,
+    // unless `deletes_remote`.
     bool are_remote, deletes_remote;
     bool (*leads)(struct broker_orphans *self);
 
@@ -151,7 +151,7 @@ struct broker_orphans {
 };
 
 void broker_orphans_open(struct broker_orphans *self);
-// Also for one that was never opened, so `loop` is given.
+// May also be called for a collector that was never opened, which is why it takes `loop`.
 void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
                           struct rt_task *closed);
 

@@ -35,8 +35,8 @@ static void ledger_next(struct ledger_store_op *op, rt_err err) {
                         ledger_next);
 }
 
-// It outlives the purge. If it fails, it is repeated, since the sweep passes over the intent for as
-// long as another log of the name is kept.
+// A deletion of objects, which outlives the purge. It is retried after a failure, since the sweep
+// skips the intent for as long as another log of that name is kept.
 struct erasure {
     const struct managed_source_kind *tiered;
     struct managed_source_erase erase;
@@ -81,7 +81,8 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
     ledger_next(&self->op, RT_OK);
 }
 
-// A plain deletion would also succeed if its reply is lost and a return has removed the record.
+// Removes the record in a commit. A plain deletion would also succeed if its reply is lost and the
+// log's return has removed the record.
 static void record_remove(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
@@ -109,7 +110,7 @@ static void intent_store(struct broker_purge *self) {
     rt_buf_fini(&encoded);
 }
 
-// Of a record that cannot be read, only the collector of orphans finds the ledgers.
+// If the record cannot be read, its ledgers are left for the collector of orphans.
 static void on_kept(struct meta_record_op *op, rt_err err) {
     struct broker_purge *self = purge_of(op);
     if (err || self->is_canceled) return purge_end(self, err ? err : RT_ECANCELED);
@@ -138,9 +139,11 @@ void broker_purge_cancel(struct broker_purge *self) {
 enum {
     ROUND_MIN_MS = 1000,
     ROUND_MAX_MS = 10000,
-    // The partitions of a topic are deleted one after the other, and a later one may have messages.
+    // An empty log is kept this long, since the partitions of a topic are deleted one after the
+    // other, and a later one may have messages.
     EMPTY_MS = 10 * 60 * 1000,
-    // Bookies refuse entries at 95 by default. They free space late, so all logs give way at once.
+    // Bookies refuse entries at 95 % by default. They free space late, so all kept logs are purged
+    // at once.
     FULL_PERCENT = 90,
     READ_ONLY_PERCENT = 70  // it may have a lower threshold, or have released its reserve
 };
@@ -191,7 +194,8 @@ static bool disks_are_full(const struct managed_context *context) {
     return disk.used_percent >= FULL_PERCENT || (bookie && bookie->read_only);
 }
 
-// Earlier answers of the bookies may be from a time when the disks were full.
+// Returns whether all kept logs must be purged because disks are full. Never in the first round:
+// earlier replies of the bookies may be from a time when the disks were full.
 static bool all_give_way(struct rounds *self, size_t logs) {
     const struct managed_context *context = &self->common.topics->storage->context;
     const bool is_full = logs && self->space_rounds && disks_are_full(context);
@@ -200,7 +204,7 @@ static bool all_give_way(struct rounds *self, size_t logs) {
     return is_full;
 }
 
-// A topic whose time is not over.
+// A deleted topic whose retention time has not ended.
 struct candidate {
     const struct broker_kept_name *names;
     struct broker_kept_topic topic;

@@ -15,7 +15,8 @@ struct broker_purge {
     // Set by the caller, who zeroes all others.
     const struct managed_context *context;
     const char *path;  // borrowed
-    // Runs once, in a later turn. RT_ENOTFOUND, RT_EAGAIN: the log was purged or has returned.
+    // Runs once, in a later turn. RT_ENOTFOUND and RT_EAGAIN mean that the log was already purged,
+    // or has returned.
     void (*done)(struct broker_purge *purge, rt_err err);
 
     struct meta_record_op record;  // private from here

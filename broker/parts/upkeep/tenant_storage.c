@@ -16,7 +16,7 @@ bool broker_tenant_is_full(const struct broker_topic *topic) {
            !managed_ledger_is_shadow(topic->log);
 }
 
-// The name of a shard's producer goes on with the namespace of its devices.
+// In the name of a shard's producer, the namespace of its devices follows the prefix.
 static bool is_of_tenants_devices(const struct broker_topic *topic, struct rt_bytes producer) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_OWN_PREFIX BROKER_OWN_LOG_LISTENER "/");
     return rt_bytes_starts_with(producer, prefix) &&
@@ -24,10 +24,11 @@ static bool is_of_tenants_devices(const struct broker_topic *topic, struct rt_by
                           topic->name.tenant);
 }
 
-// These producers free entries elsewhere, so they go on up to twice the limit. Otherwise two full
-// clusters would each keep what the other refuses, a queue could not consume the topic that feeds
-// it, and a device could not delete a retained message. Queues and shards refuse new messages
-// themselves (broker/service/backlogs/appending.c, broker/listeners/mqtt/shard/storage.c).
+// Returns whether the producer frees entries elsewhere, and so may go on up to twice the limit.
+// Otherwise two full clusters would each keep what the other refuses, a queue could not consume the
+// topic that feeds it, and a device could not delete a retained message. Queues and shards refuse
+// new messages themselves (broker/service/backlogs/appending.c,
+// broker/listeners/mqtt/shard/storage.c).
 static bool moves_entries(const struct broker_topic *topic,
                           const struct broker_producer *producer) {
     return producer->is_replicator || is_of_tenants_devices(topic, producer->name) ||

@@ -12,7 +12,7 @@ bool broker_tenant_refuses_producer(const struct broker_topic *topic,
                                     const struct broker_producer *producer,
                                     struct broker_refusal *refusal);
 // Called after each measurement. If the tenant is at its limit, the producers of this ready topic
-// are sent away, and consumed entries are deleted without the usual delay.
+// are disconnected, and consumed entries are deleted without the usual delay.
 void broker_tenant_storage_enforce(struct broker_topic *topic);
 
 #endif

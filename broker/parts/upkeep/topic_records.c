@@ -42,13 +42,14 @@ static void visit_end(struct visit *self, rt_err err) {
     if (done) done(topic, err);
 }
 
-// A server that lags may lack the latest change.
+// Reads with a sync, since a server that lags may lack the latest change.
 static void record_read(struct visit *self, struct rt_bytes path, meta_record_done_fn *done) {
     meta_record_follow(self->topic->topics->storage->context.records, &self->op, path, &self->arena,
                        NULL, done);
 }
 
-// Fills `changed` from the record that was read. RT_ENOTFOUND: nothing is granted on the topic.
+// Fills `changed` from the record that was read. Fails with RT_ENOTFOUND if nothing is granted on
+// the topic.
 static rt_err grants_remove(struct visit *self) {
     const struct broker_name *name = &self->topic->name;
     const size_t size = name->full.size - name->local.size + broker_name_base_local(name).size;

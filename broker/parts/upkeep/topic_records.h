@@ -7,11 +7,13 @@
 
 #include "broker/topic/topic.h"
 
-// `err`: RT_OK: it has some; RT_ENOTFOUND: it has none; others say nothing. The search no longer
-// holds the topic, which is ready. If it has begun to close, `done` is not called.
+// Finds out whether the topic has such records. `done` gets RT_OK if it has some, RT_ENOTFOUND if
+// it has none, and another error if that is unknown. By then the search no longer holds the topic,
+// which is ready. If the topic has begun to close, `done` is not called.
 void broker_topic_records_find(struct broker_topic *topic,
                                void (*done)(struct broker_topic *topic, rt_err err));
-// Until they are deleted, clients cannot create the topic again, because it is still being closed.
+// Deletes the records. Until then clients cannot create the topic again, because it is still being
+// closed.
 void broker_topic_records_delete(struct broker_topic *topic);
 
 #endif

@@ -16,23 +16,23 @@ static void topic_tidy(struct broker_topic *topic) {
         if (part->kind->on_periodic_check) part->kind->on_periodic_check(part);
     }
     broker_topic_trim(topic);
-    // There is no trim if the last ledger is deleted, or if a part holds all entries back.
+    // There is no trim if the last ledger is deleted, or if a feature holds all entries back.
     if (topic->state == BROKER_TOPIC_READY && topic->name.is_persistent && !topic->trimming)
         managed_caches_expire(topic->log);
 }
 
 // ROUNDS
 
-// While UNDER_WAY_MAX trimmings and deletions have not ended, a round takes one topic in each step,
-// so that it leaves room for clients in the queue of the metadata service. It does not stop, since
-// some of them may hang.
+// While UNDER_WAY_MAX trimmings and deletions are in progress, a round takes one topic in each
+// step, which leaves capacity for clients in the queue of the metadata service. It does not stop,
+// since some of them may hang.
 enum { TOPICS_AT_ONCE = 100, STEP_MS = 5, UNDER_WAY_MAX = 1000 };
 
 static void again(struct broker_round *round, uint64_t seconds) {
     rt_timer_after(&round->timer, (seconds ? seconds : 1) * RT_NS_PER_S);
 }
 
-// The next topics of a round, or the first of a new one.
+// Visits the next topics of a round, or the first of a new one.
 static void round_go_on(struct broker_topics *topics, struct broker_round *round,
                         void (*look_at)(struct broker_topic *topic), uint64_t pace_s) {
     struct broker_walk *walk = &round->walk;

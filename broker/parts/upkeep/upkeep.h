@@ -35,7 +35,7 @@ struct broker_upkeep {
 };
 
 void broker_upkeep_pace(struct broker_topics *topics, const struct broker_paces *paces);
-// Runs the backlog task now, in addition.
+// Runs the backlog task now, in addition to its regular rounds.
 void broker_upkeep_backlogs(struct broker_topics *topics);
 
 // Returns which limit of stored messages makes a ready topic refuse producers, or NULL.
@@ -44,7 +44,8 @@ const char *broker_backlog_limit_reached(const struct broker_topic *topic);
 // INTERNAL: what the tasks do for one topic.
 void broker_backlog_look_at(struct broker_topic *topic);
 void broker_idle_look_at(struct broker_topic *topic);
-// A client has used the topic between two looks, so the time until its deletion begins again.
+// Restarts the time until the topic's deletion. Called when a client has used it between two
+// checks.
 void broker_idle_reset(struct broker_topic *topic);
 
 #endif

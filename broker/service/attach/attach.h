@@ -14,7 +14,8 @@
 struct broker_principal;
 struct broker_service;
 
-// What is asked of both. All is copied, except where a comment says otherwise.
+// The options that producers and consumers share. All are copied, except where a comment says
+// otherwise.
 struct service_attachment {
     // Of this loop, and borrowed until `released`. NULL: the broker itself, which needs no
     // permission and has no limit of memory.
@@ -25,8 +26,8 @@ struct service_attachment {
     struct rt_bytes name;   // of the producer or consumer; a producer without one gets one
     // The schema in the form that the registry stores. NULL: the client has none.
     const struct proto_pulsar_schema *schema;
-    // If it is neither ready nor queued after this time, it is refused with
-    // BROKER_REASON_NOT_READY. 0: it waits as long as the metadata service can be reached.
+    // An attachment that is neither ready nor queued after this time is refused with
+    // BROKER_REASON_NOT_READY. With 0 it waits as long as the metadata service can be reached.
     uint64_t timeout_ms;
     // Statistics show these. `address` and `software` are borrowed until `released`.
     uint64_t id;
@@ -59,10 +60,10 @@ struct service_closure {
 // A request that ends with one answer, such as a seek. The caller owns the memory until `released`.
 // Neither callback runs before the starting call has returned.
 struct service_request {
-    // `refusal` NULL: the request has succeeded. It is valid during the call.
+    // `refusal` is NULL if the request has succeeded. It is valid during the call.
     void (*answered)(struct service_request *request, const struct broker_refusal *refusal);
     // The last callback. It follows `answered` at once, unless the request was refused because the
-    // metadata service is away: then its work goes on, and should count against the client's
+    // metadata service is unreachable: then its work goes on, and should count against the client's
     // limits.
     void (*released)(struct service_request *request);
 };

@@ -207,7 +207,8 @@ static void topic_get(struct attachment *self) {
     (self->setup->gate ? self->setup->gate : attachment_get_topic)(self);
 }
 
-// Only records that were read prove that a permission is missing.
+// Refuses as not authorized only if the records were read, since other errors do not prove that a
+// permission is missing.
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct attachment *self =
         rt_container_of(permission, struct attachment_setup, permission)->attachment;

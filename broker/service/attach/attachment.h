@@ -22,7 +22,7 @@ struct attachment_kind {
     attachment_fn *release;  // frees it and reports that
 };
 
-// State that is needed only until it is ready.
+// State that is needed only until the attachment is ready.
 struct attachment_setup {
     struct attachment *attachment;
     struct attachment_events events;
@@ -50,7 +50,7 @@ struct attachment {
     enum attachment_state state;
     bool is_detached;
     unsigned refs;  // operations under way, and one until the detach
-    // Valid while it is a member of the topic, and in each step of attaching.
+    // Valid while the attachment is a member of the topic, and in each step of attaching.
     struct broker_topic *topic;
     struct attachment_setup *setup;  // NULL: it has been ready
     struct broker_grant grant;
@@ -97,7 +97,7 @@ void attachment_become_ready(struct attachment *self, const struct broker_access
 
 // THE END
 
-// Removes it from its topic for good. The caller reports that, if it is not detached.
+// Removes the attachment from its topic for good. The caller reports that, unless it is detached.
 void attachment_end(struct attachment *self);
 void attachment_detach(struct attachment *self);
 // The attachment is released in a later turn than its last reference ends.

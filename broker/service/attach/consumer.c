@@ -8,8 +8,9 @@
 #include "broker/service/attach/consumer_state.h"
 #include "broker/topic/departures.h"
 
-// Sets for batches of up to 1,024 messages are small. Of larger ones a subscription keeps only so
-// many: it need not have delivered an entry for a client to acknowledge a part of it.
+// Ack sets for batches of up to 1,024 messages are small. A subscription keeps at most
+// LARGE_ACK_SETS_MAX larger ones, since a client can acknowledge part of an entry that was never
+// delivered.
 enum { SMALL_ACK_SET_WORDS = 16, LARGE_ACK_SETS_MAX = 1024 };
 
 static struct service_consumer *consumer_of_core(const struct broker_consumer *core) {
@@ -91,8 +92,9 @@ void service_consumer_detach_lost(struct service_consumer *consumer) {
 
 // CALLBACKS OF THE SUBSCRIPTION
 
-// Clients in C++ and Python take the placeholders of a compacted batch for messages, unless they
-// count as acknowledged. Other clients return no credits for placeholders, so they are given back.
+// Marks the placeholders of a compacted batch as acknowledged, or clients in C++ and Python would
+// take them for messages. Other clients return no credits for placeholders, so the credits are
+// given back here.
 static void hide_removed(struct broker_consumer *core, const struct broker_delivery *given,
                          struct service_delivery *delivery, uint64_t left[BROKER_REMAINING_WORDS]) {
     size_t count = broker_remaining_messages(given->facts->parts.metadata, left);
@@ -199,7 +201,8 @@ void service_consumer_resume(struct service_consumer *consumer) {
     broker_consumer_ready(&consumer->core);
 }
 
-// The acknowledgement of a whole batch is always kept.
+// Returns whether the subscription has capacity for the acknowledgement. That of a whole batch is
+// always kept.
 static bool keeps_ack(const struct broker_subscription *subscription,
                       const struct broker_entry_id *id) {
     if (id->unacked_words <= SMALL_ACK_SET_WORDS) return true;

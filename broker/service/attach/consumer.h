@@ -39,8 +39,8 @@ struct service_consumer_events {
     void (*deliver)(void *context, const struct service_delivery *delivery);
     // The last event, in a later turn than the detach. The consumer's memory is gone.
     void (*released)(void *context);
-    // Optional. True: the client can take nothing until service_consumer_resume. `has_entries`:
-    // entries were read for the subscription and wait.
+    // Optional. Returns true if the client can take nothing until service_consumer_resume.
+    // `has_entries` means that entries were read for the subscription and wait.
     bool (*is_full)(void *context, bool has_entries);
     // Optional. Failover: whether it is the active consumer. Never before `ready`.
     void (*activated)(void *context, bool is_active);
@@ -66,16 +66,17 @@ struct service_consumer_options {
     enum broker_subscription_type type;
     bool is_durable;  // otherwise the subscription ends with its last consumer
 
-    // They are stored with a new subscription, and may name its filter.
+    // Stored with a new subscription; they may name its filter.
     const struct proto_pulsar_property *subscription_properties;
     size_t subscription_property_count;
 
-    // Where a new subscription starts: behind the last entry, unless one of these is set.
+    // A new subscription starts after the last entry, unless one of these is set.
     bool starts_at_oldest;
     // A subscription that is not durable starts with the entry at this position. NULL: none.
     const struct proto_ml_position *start;
     uint32_t start_index;  // of a message in the batch there, if the topic has split it
-    // It starts with the messages of the last seconds, as does an existing one without consumers.
+    // The subscription starts with the messages of the last `rollback_s` seconds, as does an
+    // existing one without consumers.
     uint64_t rollback_s;
 
     int32_t priority;
@@ -92,9 +93,10 @@ struct service_consumer_options {
 // Never fails: a refusal comes as an event.
 struct service_consumer *service_consumer_attach(struct broker_service *service,
                                                  const struct service_consumer_options *options);
-// Its unacknowledged entries are delivered again, to other consumers.
+// Detaches the consumer. Its unacknowledged entries are delivered again, to other consumers.
 void service_consumer_detach(struct service_consumer *consumer);
-// The same for a consumer whose client is gone without having closed it, as after a crash.
+// Like service_consumer_detach, for a consumer whose client is gone without having closed it, as
+// after a crash.
 void service_consumer_detach_lost(struct service_consumer *consumer);
 void service_consumer_confirm_alive(struct service_consumer *consumer);
 bool service_consumer_is_ready(const struct service_consumer *consumer);
@@ -102,12 +104,13 @@ int32_t service_consumer_partition(const struct service_consumer *consumer);  //
 
 // CREDITS AND ACKNOWLEDGEMENTS. These do nothing unless the consumer is ready.
 
-// A credit is for one message. An entry is delivered whole, so it may take more than there are.
+// A credit is for one message. An entry is delivered whole, so it may take more credits than there
+// are.
 void service_consumer_add_credits(struct service_consumer *consumer, uint32_t messages);
 void service_consumer_resume(struct service_consumer *consumer);  // `is_full` is false again
-// The cursor is stored a moment later, so after a crash the entry may be delivered again.
-// RT_ETOOBIG: the subscription keeps too many large batches that are acknowledged in part.
-// RT_EAGAIN: a filter may have cut the batch, and that delivery is not known any more.
+// The cursor is stored a moment later, so after a crash the entry may be delivered again. Fails
+// with RT_ETOOBIG if the subscription keeps too many large batches that are acknowledged in part,
+// and with RT_EAGAIN if a filter may have cut the batch and that delivery is not known any more.
 rt_err service_consumer_ack(struct service_consumer *consumer, const struct broker_entry_id *id);
 const char *service_consumer_ack_failure(rt_err err);  // a text for these errors
 // Acknowledges all entries up to this one. Shared and Key_Shared ignore it.
@@ -116,10 +119,12 @@ void service_consumer_ack_upto(struct service_consumer *consumer, const struct b
 // all that it has not acknowledged.
 void service_consumer_redeliver(struct service_consumer *consumer,
                                 const struct broker_entry_id *ids, size_t count);
-// The same for entries with which an application has died, if the consumer serves several.
+// Like service_consumer_redeliver, for entries with which an application has died, if the consumer
+// serves several applications.
 void service_consumer_return_lost(struct service_consumer *consumer,
                                   const struct broker_entry_id *ids, size_t count);
-// The client has dropped its credits and all entries that it got. They are delivered again.
+// Called when the client has dropped its credits and all entries that it got. The entries are
+// delivered again.
 void service_consumer_restart(struct service_consumer *consumer);
 
 struct service_consumer_stats {
@@ -130,7 +135,7 @@ struct service_consumer_stats {
     // Each rate is per second.
     double messages_rate, bytes_rate, redelivered_rate, acked_rate;
 };
-// The consumer is ready.
+// The consumer must be ready.
 struct service_consumer_stats service_consumer_stats(const struct service_consumer *consumer);
 
 // REQUESTS. The consumer is ready at the call, and may be detached before the answer.

@@ -27,7 +27,8 @@ struct consumer_joining {
     bool has_created;          // the subscription did not exist when the consumer asked for it
     struct rt_list link;       // in `challengers` of the consumer that it conflicts with
     attachment_fn *retry;      // runs when that consumer has left
-    // Failover has chosen before the consumer was ready, which has to be reported first.
+    // Failover has chosen the active consumer before this one was ready. `ready` has to be reported
+    // first.
     bool has_activation, is_active;
 };
 

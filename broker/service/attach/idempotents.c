@@ -26,7 +26,7 @@ struct service_idempotent *service_idempotents_list(struct broker_service *servi
     if (!topic || topic->state != BROKER_TOPIC_READY || !broker_topic_idempotents(topic, &table))
         return NULL;
     if (!table) return rt_arena_zero(arena, 1, sizeof(struct service_idempotent));
-    // The bounds are known only when the open transactions are.
+    // The offset bounds are known only once the open transactions are known.
     if (!broker_offsets_bounds(topic, &bounds)) return NULL;
     struct service_idempotent *items =
         rt_arena_zero(arena, HASH_COUNT(table->by_id) + 1, sizeof(*items));

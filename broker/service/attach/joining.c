@@ -40,7 +40,8 @@ static struct service_consumer *find_rival(const struct service_consumer *self,
     return is_same_connection || !rival->events->probed ? NULL : rival;
 }
 
-// The rival has left. The topic may have been closed meanwhile.
+// Tries to join again after the conflicting consumer has left. The topic may have been closed
+// meanwhile.
 static void join_again(struct attachment *attachment) {
     const struct attachment_setup *setup = attachment->setup;
     struct broker_topic *topic = broker_topic_find(attachment->service->topics, setup->name.full);
@@ -80,7 +81,8 @@ static struct broker_refusal refusal_of(rt_err err, bool is_same_type) {
     return err == RT_EBUSY ? exclusive : err == RT_EEXIST ? ranges_taken : fenced;
 }
 
-// Pulsar's Go clients up to 0.12 lose an activation that arrives before the consumer is ready.
+// Reports `ready`, and only then an activation: Pulsar's Go clients up to 0.12 lose one that
+// arrives earlier.
 static void report_ready(struct service_consumer *self) {
     const struct broker_subscription *subscription = self->core.subscription;
     const struct broker_access access = {.action = BROKER_CONSUME,

@@ -66,8 +66,8 @@ void service_producer_detach(struct service_producer *producer) {
 
 // CALLBACKS OF THE TOPIC
 
-// A rate pauses a producer after its entry. So a new producer begins with the pause that is due, or
-// a client that connects for each message would have no limit.
+// Returns the pause with which a new producer begins. A rate limit pauses a producer only after its
+// entry, so a client that connects for each message would otherwise have no limit.
 static uint64_t first_pause_ns(const struct broker_topic *topic) {
     if (broker_topic_is_internal(&topic->name)) return 0;
     const struct broker_shared_rate *all = &topic->topics->publishing;
@@ -141,7 +141,8 @@ static void probe_run(struct attachment *attachment) {
     service_producer_confirm_alive(self);
 }
 
-// The topic takes the answer only after it has finished looking at the new producer.
+// Defers the probe, since the topic accepts the reply only after it has finished examining the new
+// producer.
 static void on_asked(struct broker_producer *core) {
     struct attachment *attachment = &producer_of_core(core)->attachment;
     if (!attachment->deferred) attachment_defer(attachment, probe_run);
@@ -211,8 +212,8 @@ static struct broker_refusal replicator_refuse(struct broker_service *service,
     return (struct broker_refusal){BROKER_REASON_NOT_AUTHORIZED, why};
 }
 
-// Returns why the request is refused before its topic is loaded. Otherwise the producer is charged
-// to its role, and the name of its topic is parsed.
+// Returns why the request is refused before its topic is loaded. If it is not, the producer is
+// charged to its role, and the name of its topic is parsed.
 static struct broker_refusal check_request(struct attachment *attachment,
                                            const struct service_producer_options *options) {
     const struct service_attachment *common = &options->attachment;

@@ -19,17 +19,18 @@ struct service_producer;
 
 enum { SERVICE_ENTRY_HEADROOM = 64 };
 
-// What a replicator of another cluster has published.
+// Says whether an entry comes from a client, or is a message or marker from another cluster's
+// replicator.
 enum service_origin { SERVICE_FROM_CLIENT, SERVICE_FROM_REPLICATOR, SERVICE_REPLICATED_MARKER };
 
 // The result of a publish. Valid during the event.
 struct service_receipt {
-    // RT_OK: a quorum of bookies has the entry. RT_EREFUSED: this entry alone was not stored, and
-    // `refusal` says why. Any other error: it may be stored or not. Then the producer is closed,
-    // and the client has to send all entries without a receipt again.
+    // RT_OK means that a quorum of bookies has the entry. RT_EREFUSED means that this entry alone
+    // was not stored, and `refusal` says why. After any other error it may be stored or not; the
+    // producer is closed, and the client has to resend all entries without a receipt.
     rt_err err;
     struct broker_refusal refusal;
-    // -1:-1: the entry is a duplicate. 0:0 on a non-persistent topic.
+    // -1:-1 if the entry is a duplicate, and 0:0 on a non-persistent topic.
     struct proto_ml_position position;
     // The index of the entry's last message over the life of the topic. -1: the topic has no
     // indexes (brokerEntryMetadataInterceptors), or the entry was not stored.
@@ -49,15 +50,15 @@ struct service_producer_events {
     void (*closed)(void *context, const struct service_closure *closure);
     // Once for each accepted publish, in their order, also after `closed` and the detach.
     void (*published)(void *context, const struct service_receipt *receipt);
-    // A publish rate limit is exceeded: the client should not be read for this time. It may also
-    // come right before `ready`.
+    // Called when a publish rate limit is exceeded: the client should not be read for `wait_ns`. It
+    // may also come right before `ready`.
     void (*throttled)(void *context, uint64_t wait_ns);
     // The last event, in a later turn than the detach. The producer's memory is gone.
     void (*released)(void *context);
-    // Optional. Loading the topic has ended, well or not, or will not begin. It comes once, unless
-    // the producer was detached before.
+    // Optional. Called once when loading the topic has succeeded, has failed or will not begin,
+    // unless the producer was detached before.
     void (*loaded)(void *context);
-    // Optional. It waits for exclusive access, and `ready` or `refused` follows.
+    // Optional. Called when the producer waits for exclusive access; `ready` or `refused` follows.
     void (*queued)(void *context);
     // Optional. A new producer conflicts with this one. The caller finds out whether the client is
     // alive, then calls service_producer_confirm_alive or detaches. NULL: it counts as alive.
@@ -92,10 +93,11 @@ struct service_producer *service_producer_attach(struct broker_service *service,
 void service_producer_detach(struct service_producer *producer);
 void service_producer_confirm_alive(struct service_producer *producer);
 
-// False before `ready`, and as soon as the broker has removed it, which may be before `closed`.
+// False before `ready`, and as soon as the broker has removed the producer, which may be before
+// `closed`.
 bool service_producer_is_ready(const struct service_producer *producer);
 
-// Valid from `queued` or `ready` on, as long as the producer.
+// Valid from `queued` or `ready` on, for as long as the producer exists.
 struct service_producer_info {
     struct rt_bytes name;
     struct rt_bytes schema_version;  // for the metadata of its messages; empty: it has no schema
@@ -103,8 +105,8 @@ struct service_producer_info {
     uint64_t topic_epoch;
     bool has_topic_epoch;
     int32_t partition;  // -1: the topic is no partition
-    // A superuser or a role of geminga.replicatorRoles replicates. Only such a producer may send
-    // Geminga's own markers, which move groups and delete records.
+    // The producer is a replicator of a superuser or of a role in geminga.replicatorRoles. Only
+    // such a producer may send Geminga's own markers, which move groups and delete records.
     bool is_trusted_replicator;
 };
 struct service_producer_info service_producer_info(const struct service_producer *producer);
@@ -128,10 +130,10 @@ struct service_publish {
     // `published`, when they have the verdict.
     struct broker_sequenced *sequenced;
 };
-// RT_OK: `published` follows, and *note points to `note_size` zeroed bytes that it gets back.
-// Otherwise no event follows. RT_ECLOSED: the producer is not ready. RT_EPROTO: the entry cannot be
-// decoded. RT_EREFUSED: `refusal` says why; earlier publishes may still be under way.
-// The service does not limit the publishes under way; the caller does.
+// On success `published` follows, and *note points to `note_size` zeroed bytes that it gets back.
+// Otherwise no event follows. Fails with RT_ECLOSED if the producer is not ready, RT_EPROTO if the
+// entry cannot be decoded, and RT_EREFUSED with the reason in `refusal`; earlier publishes may
+// still be under way. The caller, not the service, limits the publishes under way.
 rt_err service_producer_publish(struct service_producer *producer,
                                 const struct service_publish *publish, void **note,
                                 struct broker_refusal *refusal);

@@ -50,8 +50,8 @@ static int64_t last_index_of(const struct pending_publish *publish) {
     return core->offset < 0 ? -1 : core->offset + (int64_t)core->stored.messages - 1;
 }
 
-// After a failure the producer leaves its topic before the caller hears of it, so that no later
-// entry can be stored in front of the one that the client has to send again.
+// After a failure the producer leaves its topic before the caller is told, so that no later entry
+// can be stored before the one that the client has to resend.
 static void on_published(struct broker_publish *core, rt_err err) {
     struct pending_publish *publish = rt_container_of(core, struct pending_publish, core);
     struct service_producer *producer = producer_of(publish);
@@ -79,7 +79,8 @@ static void early_receipt_run(struct rt_task *task) {
     on_published(rt_container_of(task, struct broker_publish, task), RT_OK);
 }
 
-// The planted fault: returns a second publish that succeeds in the next turn, in place of this one.
+// For the planted bug BROKER_BUG_EARLY_RECEIPT: returns a second publish that succeeds in the next
+// turn, in place of this one.
 static struct pending_publish *schedule_early_receipt(struct pending_publish *publish) {
     struct service_producer *producer = producer_of(publish);
     struct pending_publish *early = publish_new(producer);
@@ -105,11 +106,13 @@ static const struct broker_refusal *refusal_of(const struct service_producer *at
                                                  "Checksum failed on the broker"};
     static const struct broker_refusal no_txn = {BROKER_REASON_NOT_ALLOWED,
                                                  "Transactions are not enabled on this topic"};
-    // It would not be replicated, or would move the positions that other clusters have stored here.
+    // Such an entry would not be replicated, or would move the positions that other clusters have
+    // stored here.
     static const struct broker_refusal foreign = {
         BROKER_REASON_NOT_ALLOWED,
         "Only replicators may publish markers and messages of other clusters"};
-    // After a crash, deduplication would take its sequence id for one of the broker's producer.
+    // After a crash, deduplication would attribute such an entry's sequence id to the broker's
+    // producer.
     static const struct broker_refusal forged = {BROKER_REASON_NOT_ALLOWED,
                                                  "The entry names a producer of the broker itself"};
     const struct broker_producer *producer = &attached->core;
@@ -150,8 +153,8 @@ static bool is_amqp_letter(struct broker_properties properties) {
     return has_died;
 }
 
-// A Deny on the source of a dead letter also holds for one from another cluster. So its origins are
-// first stored for this topic; the replicator sends a refused entry again.
+// Refuses a dead letter from another cluster until its origins are stored for this topic, since a
+// Deny on its source also applies to it. The replicator resends a refused entry.
 static const struct broker_refusal *letter_refusal(const struct service_producer *producer,
                                                    const struct broker_entry_facts *facts) {
     static const struct broker_refusal early = {
@@ -161,7 +164,7 @@ static const struct broker_refusal *letter_refusal(const struct service_producer
     const struct broker_properties properties = broker_entry_properties(&facts->parts);
     struct rt_bytes value;
     bool is_noted = true;
-    // Entries behind a refused one are not stored, and their origins would escape the limit.
+    // Entries after a refused one are not stored, and their origins would escape the limit.
     if (!auth || !topic->is_persistent || producer->core.is_stopped) return NULL;
     if (broker_property_find(properties, RT_BYTES_LITERAL(QUEUE_LETTER_TOPIC), &value)) {
         is_noted = broker_claimed_origin_note(auth, value, topic);
@@ -213,13 +216,14 @@ static struct rt_slice copy_with_txn(struct rt_loop *loop, struct broker_entry_f
 
 // PUBLISHING
 
-// Like a replicator, a mover stores nothing behind a refused entry. It sends that entry again,
-// which would then be out of order, or count as a duplicate.
+// Like a replicator, a mover gets nothing stored after a refused entry. It resends that entry,
+// which would otherwise be out of order, or count as a duplicate.
 static bool is_mover(const struct broker_producer *producer) {
     return rt_bytes_starts_with(producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
-// Apache's brokers may take over a topic of a cluster that has no entries in Kafka's form.
+// Returns whether a replicated entry is converted from Kafka's form. Apache's brokers may take over
+// a topic only in a cluster that stores no entries in that form.
 static bool is_converted(const struct service_producer *producer,
                          const struct broker_entry_facts *facts) {
     return facts->needs_conversion && facts->is_replicated &&
@@ -255,7 +259,7 @@ rt_err service_producer_publish(struct service_producer *producer,
     if (producer->attachment.state != ATTACHMENT_READY) return RT_ECLOSED;
     if (broker_entry_facts(rt_slice_bytes(publish->entry), &facts)) return RT_EPROTO;
     facts.is_intact = producer->is_kafka;  // its entries are made from batches that were checked
-    // The transaction of a replicated entry is one of the other cluster.
+    // The transaction of a replicated entry belongs to the other cluster.
     bool adds_txn = publish->txn && !facts.has_txn && !facts.is_replicated;
     const struct broker_refusal *refused =
         refusal_of(producer, &facts, facts.has_txn || adds_txn, publish->shadowed != NULL);

@@ -38,7 +38,7 @@ void service_queue_searches_serve(struct broker_service *service, service_queue_
 
 // STEPS, from the last to the first
 
-// It does not hold the topic, which may be closed or deleted during the search.
+// A preparation does not hold the topic, which may be closed or deleted during the search.
 struct preparation {
     struct attachment *attachment;
     attachment_fn *next;

@@ -9,11 +9,11 @@
 
 struct service_queue_search {
     const struct broker_name *topic;
-    // Not 0: the topic's own queue counts only if it has this id in another cluster.
+    // If not 0, the topic's own queue counts only if it has this id in another cluster.
     uint64_t copied_id;
-    // Runs once, in a later turn. RT_EEXIST: the topic is a partition, and a queue's topic has the
-    // name of its partitioned topic. RT_EUNSUPPORTED, only with `copied_id`: the namespace takes no
-    // queues of other clusters. After other errors the queues are not known.
+    // Runs once, in a later turn. Fails with RT_EEXIST if the topic is a partition, and a queue's
+    // topic has the name of its partitioned topic. With `copied_id`, fails with RT_EUNSUPPORTED if
+    // the namespace takes no queues of other clusters. After other errors the queues are not known.
     void (*done)(struct service_queue_search *search, rt_err err);
     bool is_of_queue;     // result: it is the topic of a queue, which has been opened
     struct rt_buf feeds;  // result: the subscriptions of queues that read it; a 0 follows each name

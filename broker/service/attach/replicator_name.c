@@ -6,7 +6,7 @@ static bool has_own_prefix(struct rt_bytes name) {
     return rt_bytes_starts_with(name, RT_BYTES_LITERAL("pulsar.repl"));
 }
 
-// Returns "west-->east" of "PREFIX.west-->east" if this is east; empty: it is no such name.
+// Returns "west-->east" of "PREFIX.west-->east" if this cluster is east, and otherwise empty bytes.
 static struct rt_bytes route_of(struct rt_bytes name, const char *cluster) {
     static const char arrow[] = "-->";
     struct rt_bytes own = rt_bytes_of(cluster ? cluster : "");

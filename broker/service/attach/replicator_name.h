@@ -5,7 +5,7 @@
 
 #include "runtime/bytes.h"
 
-// `cluster`: the name of this one, or NULL.
+// `cluster` is the name of this cluster, or NULL.
 bool replicator_name_matches(struct rt_bytes name, const char *cluster);
 // Replaces another prefix by pulsar.repl, under which the broker stores positions of replicators.
 void replicator_name_normalize(struct rt_buf *name, const char *cluster);

@@ -28,12 +28,13 @@ void request_started(struct open_request *self);
 // Holds the topic of the subscription, and remembers the subscription's name.
 void request_hold_subscription(struct open_request *self,
                                const struct broker_subscription *subscription);
-// Returns NULL if that subscription has been removed, for example because the topic is closing.
+// Returns the remembered subscription, or NULL if it has been removed, for example because the
+// topic is closing.
 struct broker_subscription *request_find_subscription(const struct open_request *self);
 
 // Refuses the request while its work goes on. request_finish has to follow.
 void request_refuse_early(struct open_request *self, enum broker_reason reason, const char *why);
-// Answers, unless that was done, and frees the request. `refusal` NULL: it has succeeded. Before
+// Replies, unless that was done, and frees the request. `refusal` is NULL on success. Before
 // request_started the text of the refusal has to be constant.
 void request_finish(struct open_request *self, const struct broker_refusal *refusal);
 void request_fail(struct open_request *self, enum broker_reason reason, const char *why);

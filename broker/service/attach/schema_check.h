@@ -16,7 +16,8 @@ enum schema_use {
     SCHEMA_MISSING  // a producer has none, which is refused if the topic has one
 };
 
-// `refusal` NULL: the schema is accepted, and the topic is ready. The function may free the check.
+// `refusal` is NULL if the schema is accepted and the topic is ready. The function may free the
+// check.
 typedef void schema_checked_fn(void *owner, const struct broker_refusal *refusal);
 
 struct schema_check {

@@ -15,12 +15,13 @@ struct service_schema_request {
     struct rt_bytes version;             // as messages name it; empty: the client has no schema
     struct proto_pulsar_schema schema;   // of service_schema_get
     const struct broker_schema *stored;  // the same in the registry's form
-    // The registry's error behind a refusal, if there is one. RT_ENOTFOUND: no such schema.
-    // RT_EINVAL: the schema is invalid. RT_EUNSUPPORTED: the topic's rule does not permit it.
+    // The registry's error behind a refusal, if any: RT_ENOTFOUND if there is no such schema,
+    // RT_EINVAL if the schema is invalid, RT_EUNSUPPORTED if the topic's rule does not permit it.
     rt_err cause;
 };
 
-// `version` NULL: the latest one. BROKER_REASON_NO_TOPIC: there is no such schema.
+// Gets a version of the schema, or the latest if `version` is NULL. Refuses with
+// BROKER_REASON_NO_TOPIC if there is no such schema.
 void service_schema_get(struct broker_service *service, struct rt_bytes topic,
                         const struct rt_bytes *version, struct service_schema_request *request);
 
@@ -34,8 +35,8 @@ void service_schema_register(struct broker_service *service, struct broker_princ
 // For a client that has no producer, and names the version in its entries itself. Finds the version
 // of the schema, or stores it as a new one if the topic's rule permits that. Unlike
 // service_schema_register it stores every type, and never gives a version up for lost because of
-// schemaLedgerForceRecovery. `topic` is a topic or partition of this broker;
-// BROKER_REASON_NOT_READY: it could not be loaded (topic_load.h). Both arguments are copied.
+// schemaLedgerForceRecovery. `topic` is a topic or partition of this broker. Refuses with
+// BROKER_REASON_NOT_READY if it cannot be loaded (topic_load.h). Both arguments are copied.
 void service_schema_store(struct broker_service *service, const struct broker_name *topic,
                           const struct broker_schema *schema,
                           struct service_schema_request *request);

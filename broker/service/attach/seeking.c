@@ -43,8 +43,8 @@ static void unfence(struct store_request *self) {
     self->has_fenced = false;
 }
 
-// While the metadata service is away, a cursor may have no place for its position. Consumers go on
-// from there all the same, but the client is told that it is not stored.
+// While the metadata service is unreachable, a cursor may have nowhere to store its position.
+// Consumers still go on from that position, but the client is told that it is not stored.
 static void on_no_metadata(struct broker_deadline *deadline, rt_err err) {
     struct store_request *self = rt_container_of(deadline, struct store_request, request.deadline);
     (void)err;  // the deadline has no limit of time
@@ -146,7 +146,7 @@ static void on_piece_found(struct broker_piece_search *search, rt_err err) {
     store_position(&self->store, subscription);
 }
 
-// Returns false if the id needs no translation.
+// Starts a seek to a piece of a split batch. Returns false if the id needs no translation.
 static bool piece_seek(struct service_consumer *consumer, const struct broker_entry_id *id,
                        struct service_request *request) {
     struct broker_subscription *subscription = consumer->core.subscription;
@@ -252,9 +252,9 @@ static uint32_t messages_delivered(const struct last_request *self,
     return broker_filters_tally(subscription, rt_slice_bytes(entry->payload), -1).accepted;
 }
 
-// Readers never get markers, messages of aborted transactions, deleted records, dead letters that
-// were sent back, and messages that their filter rejects. If the last message was one, they would
-// wait for it for ever.
+// Skips entries that readers never get: markers, messages of aborted transactions, deleted records,
+// dead letters that were sent back, and messages that their filter rejects. Readers would wait for
+// such a last message for ever.
 static void on_last_read(struct managed_backward_read *read, const struct managed_entry *entry,
                          rt_err err) {
     struct last_request *self = rt_container_of(read, struct last_request, read);

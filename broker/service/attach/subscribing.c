@@ -167,7 +167,8 @@ static void subscribe(struct attachment *attachment) {
     struct broker_topic *topic = attachment->topic;
     struct broker_subscription *subscription = find_subscription(attachment);
     struct broker_refusal refusal;
-    // A reader has no backlog that would keep the log which a compaction has replaced.
+    // A reader reads compacted messages, since it has no backlog that would retain the log which a
+    // compaction has replaced.
     if (!joining->is_durable && joining->type == BROKER_SUB_EXCLUSIVE &&
         broker_compaction_replaces_log(topic))
         self->core.reads_compacted = true;
@@ -196,7 +197,8 @@ static void check_schema(struct attachment *attachment) {
 
 // THE REQUEST
 
-// Any other consumer of a staging topic would get messages that are not committed, or nothing.
+// Allows only the checkers on a staging topic. Any other consumer would get messages that are not
+// committed, or nothing.
 static const struct broker_refusal *check_checker(const struct service_consumer_options *options) {
     static const struct broker_refusal other = {
         BROKER_REASON_NOT_ALLOWED,
@@ -250,7 +252,8 @@ static size_t consumer_bytes(const struct service_consumer_options *options) {
            shares * sizeof(struct broker_share);
 }
 
-// The brokers' own readers of topic policies do that, whatever maxConsumerMetadataSize is.
+// Returns whether the only property is the request for labels. The brokers' own readers of topic
+// policies send it, whatever maxConsumerMetadataSize is.
 static bool asks_only_for_labels(const struct service_attachment *options) {
     return options->property_count == 1 &&
            rt_bytes_equal(options->properties->key, RT_BYTES_LITERAL(BROKER_LABELS_PROPERTY)) &&
@@ -283,8 +286,8 @@ static struct broker_refusal check_properties(struct attachment *attachment,
     return (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, setup->why};
 }
 
-// Returns why the request is refused before its topic is loaded. Otherwise the name of the topic is
-// parsed, and the consumer is charged to its role.
+// Returns why the request is refused before its topic is loaded. If it is not, the name of the
+// topic is parsed, and the consumer is charged to its role.
 static struct broker_refusal check_request(struct attachment *attachment,
                                            const struct service_consumer_options *options) {
     const struct service_attachment *common = &options->attachment;

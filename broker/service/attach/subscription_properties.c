@@ -5,7 +5,8 @@
 #include "broker/topic/properties.h"
 #include "runtime/utf8.h"
 
-// They are written with each record of the cursor. A pair costs some bytes beside its texts.
+// The properties are limited because they are written with each record of the cursor. A pair costs
+// PAIR_BYTES besides its texts.
 enum { BYTES_MAX = 64 << 10, PAIR_BYTES = 6 };
 
 static bool is_text(struct rt_bytes bytes) {

@@ -15,13 +15,14 @@ struct subscription_properties {
     struct rt_arena arena;
 };
 
-// RT_EINVAL: they are too large, no valid UTF-8, or have a wrong setting of queues.
+// Fails with RT_EINVAL if the properties are too large, are not valid UTF-8, or have an invalid
+// queue setting.
 rt_err subscription_properties_check(const struct proto_pulsar_property *pairs, size_t count,
                                      struct rt_why *why);
 void subscription_properties_copy(struct subscription_properties *self,
                                   const struct proto_pulsar_property *pairs, size_t count);
 void subscription_properties_fini(struct subscription_properties *self);
-// Returns false if they name another filter than the subscription has.
+// Returns false if the properties name another filter than the subscription has.
 bool subscription_properties_apply(const struct subscription_properties *self,
                                    struct broker_subscription *subscription, bool is_new);
 

@@ -107,8 +107,8 @@ static void on_acked(struct broker_txn_ack *ack, rt_err err) {
     request_finish(&self->request, err ? refusal : NULL);
 }
 
-// A filter may have cut batches. Returns false if one of the ids cannot be mapped to its stored
-// entry. The transaction must not commit without that acknowledgement.
+// Maps the ids to their stored entries, since a filter may have cut batches. Returns false if one
+// cannot be mapped; the transaction must not commit without that acknowledgement.
 static bool ids_map(struct ack_request *self, struct broker_consumer *core) {
     struct broker_txn_ack *ack = &self->ack;
     if (ack->is_cumulative && broker_subscription_is_shared(core->subscription)) return false;
@@ -171,8 +171,8 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
         broker_txn_end_on_topic(wait->topic, &self->end);
 }
 
-// Returns NULL if the client may end transactions. The same refusal as for an unknown transaction
-// does not tell other clients which ones exist.
+// Returns NULL if the client may end transactions. Other clients get the same refusal as for an
+// unknown transaction, so they do not learn which ones exist.
 static const struct broker_refusal *refusal_of(const struct broker_service *service,
                                                const struct broker_principal *principal) {
     static const struct broker_refusal off = {BROKER_REASON_NOT_ALLOWED,

@@ -55,7 +55,8 @@ struct service_txn_outcome {
     const struct rt_bytes *subscription;  // NULL: the participant is the topic itself
 };
 // Only superusers may end transactions. The request may be repeated, and a topic that does not
-// exist has nothing to end. RT_EINVAL: the topic's name is invalid, and no callback follows.
+// exist has nothing to end. Fails with RT_EINVAL if the topic's name is invalid; then no callback
+// follows.
 rt_err service_txn_end(struct broker_service *service, const struct broker_principal *principal,
                        const struct service_txn_outcome *outcome, struct service_request *request);
 

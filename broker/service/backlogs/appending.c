@@ -40,7 +40,8 @@ static struct broker_backlog *backlog_of(struct broker_producer *producer) {
 
 // RESULTS
 
-// A duplicate must not succeed if its original has failed.
+// Reports the results in order. After a failure all later appends fail, since a duplicate must not
+// succeed if its original has failed.
 static void results_report(struct broker_backlog *self) {
     struct backlog_appends *appends = &self->appends;
     for (struct append *first; (first = first_of(&appends->submitted)) && first->head.is_over;) {
@@ -57,7 +58,8 @@ static void on_published(struct broker_publish *publish, rt_err err) {
     struct append_head *head = &rt_container_of(publish, struct append, publish)->head;
     struct broker_backlog *self = backlog_of(publish->producer);
     head->err = err == RT_ETOOBIG ? RT_EREFUSED : err;
-    // A feature has held the entry back and refused it later, so what was noted of it is wrong.
+    // A feature has held the entry back and refused it later, so what was recorded about it is
+    // wrong.
     if (head->err == RT_EREFUSED && head->is_noted) head->err = err = RT_EAGAIN;
     head->is_over = true;
     self->appends.submitted_bytes -= publish->stored.bytes;
@@ -134,7 +136,8 @@ static void on_recalled(void *context, const struct managed_read *read, rt_err e
     }
 }
 
-// All repeats wait for the recall, so it must not depend on the object store.
+// Returns the last ordinal that is no longer on the bookies. All repeats wait for the recall, so it
+// must not depend on the object store.
 static uint64_t last_off_bookies(const struct broker_backlog *self) {
     const struct proto_ml_info *info = managed_ledger_info(self->topic->log);
     for (size_t i = info->ledger_count; i-- > 0;) {
@@ -151,7 +154,8 @@ static uint64_t last_off_bookies(const struct broker_backlog *self) {
     return 0;
 }
 
-// Returns the ordinal behind which the recall begins, and notes what that leaves out.
+// Returns the ordinal after which the recall begins, and records the offloaded range that this
+// leaves out.
 static uint64_t recall_start(struct broker_backlog *self) {
     const struct managed_ledger *log = self->topic->log;
     uint64_t last = self->appends.former_last;
@@ -190,8 +194,8 @@ static void on_offloaded_read(void *context, const struct managed_read *read, rt
     }
 }
 
-// Only a repeat with an identity asks the object store, and the appends wait for that only once and
-// for a short time. Returns true when they need not wait any longer.
+// Recalls the offloaded entries, which only a repeat with an identity needs. Appends wait for that
+// only once and briefly. Returns true when they need not wait any longer.
 static bool offloaded_advance(struct broker_backlog *self) {
     struct backlog_offloaded *offloaded = &self->appends.offloaded;
     if (offloaded->recalled >= offloaded->last) return true;
@@ -333,7 +337,8 @@ static bool is_stored(const struct backlog_appends *appends, const struct append
            repeat_judge(appends, &head->origin, facts.sequence) == BACKLOG_STORED;
 }
 
-// A repeat that is stored needs no producer. When its recall has ended, the producer asks again.
+// Fails the waiting appends, except repeats that are stored already, which need no producer. When a
+// repeat's recall has ended, the producer asks for admission again.
 static void on_refused(struct broker_producer *producer, const struct broker_refusal *refusal) {
     struct broker_backlog *self = backlog_of(producer);
     if (refusal->reason == BROKER_REASON_NOT_READY) return backlog_fail(self, RT_EAGAIN);

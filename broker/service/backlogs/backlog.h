@@ -24,7 +24,8 @@ struct broker_backlog;
 
 enum { BROKER_BACKLOG_PRIORITY_MAX = 31, BROKER_BACKLOG_INDEX_BITS = 21 };
 
-// Names a message at every owner. The last two members fit into BROKER_BACKLOG_INDEX_BITS.
+// Identifies a message, whichever broker owns the topic. The last two members fit into
+// BROKER_BACKLOG_INDEX_BITS.
 struct broker_backlog_id {
     struct proto_ml_position position;  // of a chunked message: that of its last chunk
     // In a batch: the index of the message. Otherwise the distance to its first chunk, in entries.
@@ -35,7 +36,7 @@ struct broker_backlog_id {
 // All memory is borrowed.
 struct broker_backlog_message {
     struct broker_backlog_id id;
-    // NULL: a backlog has appended the message, and it is `entry` with these `parts`.
+    // NULL if a backlog has appended the message, which is then `entry` with these `parts`.
     const struct broker_message *decoded;
     struct rt_slice entry;
     const struct proto_pulsar_entry *parts;
@@ -45,15 +46,15 @@ struct broker_backlog_message {
 };
 
 struct broker_backlog_events {
-    // `note` is the last one that was stored. `is_exact`: the backlog is new, or was closed in
-    // order.
+    // `note` is the last stored value of broker_backlog_set_note. `is_exact` means that the backlog
+    // is new, or was closed cleanly.
     void (*opened)(void *context, int64_t note, bool is_exact);
-    // While opening: the topic has the id of another queue. The caller finds out, from state that
-    // is newer than this event, whether its own queue still exists. It then calls
+    // Called while opening if the topic has the id of another queue. The caller finds out, from
+    // state that is newer than this event, whether its own queue still exists. It then calls
     // broker_backlog_replace or closes the backlog.
     void (*occupied)(void *context);
-    // Once for each append, in their order. RT_EREFUSED: this entry alone was not stored. After
-    // other errors it may be stored, and the backlog is lost.
+    // Called once for each append, in their order. RT_EREFUSED means that this entry alone was not
+    // stored. After other errors it may be stored, and the backlog is lost.
     void (*appended)(void *context, void *tag, rt_err err);
     void (*changed)(void *context);  // the first message or the counts may have changed
     void (*lost)(void *context, rt_err err);
@@ -96,7 +97,7 @@ void broker_backlog_replace(struct broker_backlog *backlog);  // deletes the oth
 void broker_backlog_close(struct broker_backlog *backlog);
 // Changes the limits of a stream. They are stored with the topic, and hold on any broker.
 void broker_backlog_limit(struct broker_backlog *backlog, struct broker_stream_limits limits);
-// Is stored soon, and when the backlog ends.
+// Sets a number that is stored soon, and again when the backlog ends.
 void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note);
 // How often a seek has brought acknowledged messages back.
 uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog);
@@ -142,35 +143,36 @@ void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry
 
 struct broker_backlog_counts {
     uint64_t ready, delayed;
-    // So many of `ready` are unread entries, which may be chunks, aborted or delayed messages.
+    // This many of `ready` are unread entries, which may be chunks, aborted or delayed messages.
     uint64_t unsure;
-    // Of the payloads of ready messages that had no delay. With `needs_bytes` it is exact, or too
+    // The payload bytes of ready messages that had no delay. With `needs_bytes` it is exact, or too
     // low while entries are being counted. Otherwise it may be an estimate.
     uint64_t ready_bytes;
     // Rises when others have acknowledged taken messages, which are then not taken any more.
     uint64_t withdrawals;
-    // There may be messages that no count includes: behind an open transaction or acknowledged by
+    // There may be messages that no count includes: after an open transaction or acknowledged by
     // one, in a batch that is being counted, or in chunks.
     bool has_withheld;
     bool may_have_more;  // though `ready` is 0, a peek may find a message that it has to read first
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
-// Whether the counts may be too low for a limit, since entries are being counted. True: `changed`
-// follows. False also if the count stalls, as at an unreadable entry or through restarts.
+// Returns true if the counts may be too low for a limit, since entries are being counted; `changed`
+// follows then. Returns false if the count stalls, as at an unreadable entry or through restarts.
 bool broker_backlog_awaits_count(struct broker_backlog *backlog);
 void broker_backlog_need(struct broker_backlog *backlog, bool needs_bytes, bool needs_count);
 
-// Returns the oldest ready message of the highest priority, valid until the next call. NULL:
-// `changed` follows when there may be one.
+// Returns the oldest ready message of the highest priority, valid until the next call. If it
+// returns NULL, `changed` follows when there may be one.
 const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *backlog);
 void broker_backlog_release(struct broker_backlog *backlog);  // gives back what was read ahead
-// Precedes each take of a backlog with `keeps_horizon`. False: `changed` follows.
+// Must precede each take of a backlog with `keeps_horizon`. If it returns false, `changed` follows.
 bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backlog_id id);
 void broker_backlog_take(struct broker_backlog *backlog);  // what the last peek has returned
 // Takes a message without reading it. Returns false if it is not ready.
 bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_id id);
 bool broker_backlog_is_taken(const struct broker_backlog *backlog, struct broker_backlog_id id);
-// Notes that an unacknowledged message has come back at least so often. Returns the highest count.
+// Records that an unacknowledged message has come back at least `count` times. Returns the highest
+// count.
 uint32_t broker_backlog_raise_failures(struct broker_backlog *backlog, struct broker_backlog_id id,
                                        uint32_t count);
 // These two ignore a message that is not taken.
@@ -179,7 +181,7 @@ void broker_backlog_ack(struct broker_backlog *backlog, struct broker_backlog_id
 // marks.
 void broker_backlog_set_mark(struct broker_backlog *backlog, struct broker_backlog_id id,
                              int64_t mark);
-// Stores the marks soon and from then on, until none is left, so that they outlast a crash.
+// Stores the marks soon, and keeps storing them until none is left, so that they outlast a crash.
 void broker_backlog_keep_marks(struct broker_backlog *backlog);
 // `visit` may claim and acknowledge its message.
 typedef void broker_backlog_mark_fn(void *context, struct broker_backlog_id id, int64_t mark);
@@ -189,8 +191,8 @@ void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_m
 // OTHER REGIONS. The messages and acknowledgements of a queue are replicated with its topic. What
 // a queue does by itself has to happen in one region only.
 
-// Whether another region decides that the message has expired or exceeds a limit: the message's own
-// region, until that counts as lost. That is sooner after broker_backlog_note_client.
+// Whether another region decides that the message has expired or exceeds a limit. The message's own
+// region decides, until it counts as lost, which is sooner after broker_backlog_note_client.
 void broker_backlog_note_client(struct broker_backlog *backlog);
 bool broker_backlog_is_judged_elsewhere(const struct broker_backlog *backlog,
                                         const struct broker_backlog_message *message);
@@ -208,7 +210,7 @@ struct broker_backlog_op {
     const struct broker_backlog_message *message;  // result of a fetch, valid during `done`
     uint64_t purged;                               // result of a purge
 };
-// Reads a taken message. RT_ENOTFOUND: it is gone for good.
+// Reads a taken message. Fails with RT_ENOTFOUND if it is gone for good.
 void broker_backlog_fetch(struct broker_backlog *backlog, struct broker_backlog_id id,
                           struct broker_backlog_op *op);
 // Copies a taken message to the queue's dead-letter topic, and leaves it taken. `reason` is a

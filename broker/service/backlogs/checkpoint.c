@@ -163,7 +163,8 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
         values[FLAGS] |= EXACT_BYTES;
     if (counter->is_irregular) values[FLAGS] |= IRREGULAR;
     if (counter->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
-    // With this flag each release counts again, and OPEN_ENTRIES still shows a seek.
+    // With this flag every Geminga release counts the entries again, and OPEN_ENTRIES still shows a
+    // seek.
     if (backlog_counter_is_provisional(counter)) values[FLAGS] |= DELAYS;
     if (self->urgent.ordinals.count) values[FLAGS] |= URGENT;
     if (self->appends.recalls_early || rt_timer_is_armed(&self->appends.aging))
@@ -291,8 +292,9 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     bool was_closed = values[FLAGS] & CLOSED;
     counter->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
     counter->sifted = checkpoint->sifted = position_decode(self, &values[SIFTED_LEDGER]);
-    // 0.3 stores no such number, and counts entries that dispatch skips. And others may have
-    // acknowledged part of a batch meanwhile, which leaves the open entries as they were.
+    // Release 0.3 stores no VAGUENESS, and counts entries that dispatch skips. Also, others may
+    // have acknowledged part of a batch meanwhile, which leaves the number of open entries
+    // unchanged.
     counter->may_be_high = !is_new && (values[VAGUENESS] < 0 || backlog_acks(self)->batches);
     counter->surplus = values[SURPLUS];
     counter->bytes = (uint64_t)values[BYTES];

@@ -31,8 +31,8 @@ static bool withdrawals_note(struct broker_backlog *self) {
            now.foreign_entrusted != former.foreign_entrusted;
 }
 
-// Another region, an operator or dispatch may acknowledge an entry with taken messages. These must
-// not be subtracted from the ready ones twice.
+// Withdraws taken messages whose entry another region, an operator or dispatch has acknowledged, so
+// that they are not subtracted from the ready ones twice.
 static void taken_remove_acked(struct broker_backlog *self) {
     uint64_t at = 1;
     while (at && (at = broker_ordinal_set_next(&self->taken.entries, at))) {
@@ -78,7 +78,8 @@ void backlog_counter_restart(struct broker_backlog *self) {
     backlog_wake(self);
 }
 
-// Claims may cause this with each message, so reading pauses if it happens often.
+// Discards the count and restarts it. Claims may cause this with each message, so reading pauses if
+// it happens often.
 static void counter_discard(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     uint64_t now_ns = rt_loop_now(self->loop), pause_ns = rt_backoff_max_ns(RT_RETRY_NORMAL, 1);
@@ -118,12 +119,14 @@ void backlog_counter_check(struct broker_backlog *self) {
     if (counter->keeps_weights) backlog_counter_restart(self);
 }
 
-// Only a limit makes such a count worth reading the entries again.
+// Returns whether a count that may be too high has to be redone. Only a limit makes that worth
+// reading the entries again.
 static bool is_too_vague(const struct backlog_counter *counter) {
     return counter->may_be_high && (counter->needs_count || counter->needs_bytes);
 }
 
-// The index of delayed entries may not have been stored, so these entries are looked for again.
+// Restarts the count if necessary. That includes any backlog with delays, since the index of
+// delayed entries may not have been stored.
 void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
     struct backlog_counter *counter = &self->counter;
     counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
@@ -150,7 +153,8 @@ static void mean_update(struct backlog_counter *counter, size_t size) {
     counter->mean_size = (mean * (MEAN_WEIGHT - 1) + size) / MEAN_WEIGHT;
 }
 
-// Dispatch would tell the index of delayed entries only when it has reached the entry.
+// Adds the entry to the index of delayed entries now; dispatch would do so only when it reaches the
+// entry.
 void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
                                int64_t deliver_at_ms) {
     if (!backlog_is_delayed(self, ordinal))
@@ -197,8 +201,8 @@ static void entry_sift(struct broker_backlog *self, const struct managed_entry *
         entry_discard(self, entry->ordinal);
 }
 
-// What dispatch will skip must not count, or a length limit drops a message in its place. Returns
-// false if it is not known yet whether the entry will be delivered.
+// Counts an entry, unless dispatch will skip it: a length limit would drop a message in its place.
+// Returns false if it is not known yet whether the entry will be delivered.
 static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     if (broker_acks_has(backlog_acks(self), entry->ordinal)) return true;
@@ -270,7 +274,8 @@ bool backlog_counter_rests(const struct broker_backlog *self) {
     return rests_at(self, self->counter.counted + 1);
 }
 
-// A count is not worth a large download. Dispatch discards the markers that this leaves.
+// Skips a large stretch in tiered storage, since a count is not worth the download. Dispatch
+// discards the markers that this leaves.
 static void sifting_skip_large(struct broker_backlog *self) {
     const struct managed_ledger *log = self->topic->log;
     const uint64_t sifted = self->counter.sifted;
@@ -280,8 +285,9 @@ static void sifting_skip_large(struct broker_backlog *self) {
         self->counter.sifted = end;
 }
 
-// Returns the ordinal behind which it reads. Replication keeps adding markers, which would pass for
-// messages. So a replicated queue reads unseen entries once, also while the message counter rests.
+// Returns the ordinal after which the counter reads next. Replication keeps adding markers, which
+// would be counted as messages. So a replicated queue reads unseen entries once, even while the
+// message counter rests.
 static uint64_t counter_pass(struct broker_backlog *self, uint64_t last) {
     const uint64_t unweighed = backlog_weights_wanted(&self->counter.weights);
     if (unweighed && !rests_at(self, unweighed)) return unweighed - 1;
@@ -307,7 +313,8 @@ static void progress_await(struct broker_backlog *self) {
     rt_timer_after(&self->counter.progress, PROGRESS_MS * RT_NS_PER_MS);
 }
 
-// An unreadable entry, or one restart after the other, must not stop publishers for good.
+// Stops waiting for a count that makes no progress. An unreadable entry, or repeated restarts, must
+// not block publishers for good.
 static void on_progress_due(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, counter.progress);
     if (counted_ahead(self) > self->counter.furthest) return progress_await(self);
@@ -327,7 +334,7 @@ bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
     return true;
 }
 
-// An awaited count is read without free memory, which the waiting publishes may have used up.
+// An awaited count reads even without free memory, which the waiting publishes may have used up.
 void backlog_counter_advance(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     uint64_t last = broker_topic_last_readable(self->topic);
@@ -375,7 +382,7 @@ static struct broker_backlog_counts stream_counts(struct broker_backlog *self) {
                                               managed_ledger_bytes_behind(self->topic->log, first)};
 }
 
-// An uncounted batch passes for one message, from which all its taken ones are subtracted.
+// An uncounted batch counts as one message, from which all its taken messages are subtracted.
 static bool has_withheld(const struct broker_backlog *self, uint64_t last) {
     const uint64_t counted = self->counter.counted;
     if (last < broker_ledger_list_last(backlog_spans(self))) return true;
@@ -388,7 +395,8 @@ static bool may_count_too_few(const struct broker_backlog *self, uint64_t last) 
     return self->counter.counted < last || self->counter.may_be_low;
 }
 
-// Dispatch knows this without the message counter.
+// Returns whether there are unread entries, from the state of dispatch and without the message
+// counter.
 static bool has_unread(const struct broker_backlog *self, uint64_t last) {
     const struct broker_subscription *subscription = self->subscription;
     return self->intake.count || subscription->has_entries || subscription->again.count ||

@@ -17,7 +17,8 @@ struct backlog_identities {
     uint64_t aging_ns;  // for backlog_identities_add_at
 };
 
-// An identity is a hash other than 0. It stays for at least BACKLOG_IDENTITIES_KEPT further ones.
+// An identity is a hash other than 0. It is kept until at least BACKLOG_IDENTITIES_KEPT further
+// ones were added.
 void backlog_identities_add(struct backlog_identities *self, uint64_t identity);
 // For a user without a timer: ages the set first, if that is due.
 void backlog_identities_add_at(struct backlog_identities *self, uint64_t identity, uint64_t now_ns);

@@ -9,9 +9,10 @@
 #include "broker/topic/entry_properties.h"
 
 enum { WINDOW_MIN = 32, WINDOW_MAX = 4096, BYTES_MAX = 6 << 20 };
-// Small messages pass while the tenant has no memory, and the charge changes in steps of this size.
+// Messages up to this size pass even while the tenant has no free memory. The charge changes in
+// steps of this size.
 enum { SMALL_BYTES = 16 << 10 };
-// The short time applies while other consumers could use the entries, or a message is overdue.
+// SHORT_REVIEW_MS applies while other consumers could use the entries, or a message is overdue.
 enum { REVIEW_MS = 1000, SHORT_REVIEW_MS = 20 };
 
 struct read_entry {
@@ -92,8 +93,9 @@ static void review_arm(struct broker_backlog *self) {
                        (is_urgent ? SHORT_REVIEW_MS : REVIEW_MS) * RT_NS_PER_MS);
 }
 
-// An awaited message may go to another consumer or be skipped, of which the backlog is not told.
-// Delayed entries stay, because they would come back in the order of the log.
+// Shrinks the window, and returns unused entries. Also rechecks an awaited message, which may have
+// gone to another consumer or been skipped without notice. Delayed entries stay, because they would
+// come back in the order of the log.
 static void on_review(struct rt_timer *timer) {
     struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, intake.review);
     struct backlog_intake *intake = &self->intake;
@@ -127,7 +129,7 @@ void backlog_intake_end(struct broker_backlog *self) {
 
 // DELIVERIES
 
-// The entries that the subscription has read and not dispatched.
+// Returns the bytes of the entries that the subscription has read and not dispatched.
 static size_t bytes_at_hand(const struct broker_subscription *subscription) {
     if (!subscription->has_entries) return 0;
     const struct managed_read *read = &subscription->reading->read;
@@ -137,7 +139,8 @@ static size_t bytes_at_hand(const struct broker_subscription *subscription) {
     return bytes;
 }
 
-// An empty intake does not count the entries at hand, or a very large one would never fit.
+// An empty intake does not count the entries that the subscription has read, or a very large one
+// would never fit.
 static bool lacks_memory(const struct broker_backlog *self) {
     if (self->intake.bytes + self->counter.mean_size <= SMALL_BYTES || !self->topic) return false;
     const struct rt_budget *budget = backlog_budget(self);
@@ -224,7 +227,7 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
                                  .was_delayed = facts->deliver_at_ms > 0,
                                  .was_delivered = may_be_repeated(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
-    // A batch that has waited was counted as one message.
+    // A delayed batch was counted as one message.
     if (entry->was_delayed && entry->id.batch_size && self->counter.may_be_low)
         self->counter.is_stale = true;
     entry_insert(self, entry);
@@ -253,7 +256,8 @@ static void entry_unpack(struct broker_backlog *self, const struct read_entry *e
     charge_update(self);
 }
 
-// Without memory the entries go back. Their own bytes do not count, or they would never fit.
+// Returns whether there is memory to unpack the entry. If not, the entries go back to the
+// subscription. Their own bytes do not count, or they would never fit.
 static bool may_unpack(struct broker_backlog *self, const struct read_entry *entry) {
     if (!entry->may_expand || self->intake.unpacking.decoder) return true;
     const struct rt_budget *budget = backlog_budget(self);
@@ -295,7 +299,7 @@ static void window_fill(struct broker_backlog *self) {
         permits_raise(self, intake->window - intake->count);
 }
 
-// Returns true if an entry of a higher priority has to be read first, and makes room for it.
+// Returns true if an entry of a higher priority has to be read first, and frees capacity for it.
 static bool yields(struct broker_backlog *self, const struct read_entry *entry) {
     if (!self->subscription->is_ranked ||
         !broker_priorities_have_higher(self->subscription, entry->priority))

@@ -1,5 +1,5 @@
-// Each step stores one thing and looks at the topic afresh, so work that a crash has interrupted is
-// completed in the same way.
+// Each step stores one thing and then examines the topic again, so work that a crash has
+// interrupted is completed by the same steps.
 #include "broker/service/backlogs/placing.h"
 
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "broker/storage/log/shadow_record.h"
 
 #define FORMER_PROPERTY "geminga.queueFormer"  // the topic has outlived a queue of its own
-// Its value from the restore of a queue's own topic until the next declaration.
+// The value of FORMER_PROPERTY from the restore of a queue's own topic until the next declaration.
 #define FORMER_RESTORED "restored"
 
 enum { LOADS_MAX = 7 };
@@ -99,8 +99,8 @@ static bool mark_has_key(const struct backlog_placing *self, struct rt_bytes key
     return false;
 }
 
-// A deleted queue and its successor may both be at work, so only the mark that was seen is
-// replaced.
+// Replaces the mark only if it is still the one that was seen, since a deleted queue and its
+// successor may both be changing it.
 static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
     const struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
     struct proto_ml_info *record = &draft->next;
@@ -155,7 +155,8 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
     managed_ledger_change(topic->log, &self->op, mark_edit, on_marked);
 }
 
-// Returns false if the topic has this value already. An empty value removes the property.
+// Starts to change a property, or returns false if the topic has this value already. An empty value
+// removes the property.
 static bool property_change(struct backlog_placing *self, const char *key, struct rt_bytes value) {
     if (rt_bytes_equal(value, managed_ledger_property(self->topic->log, key))) return false;
     for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++)
@@ -212,7 +213,8 @@ static void on_records_deleted(struct broker_manage_request *request) {
     backlog_placing_start(self);
 }
 
-// Schema, policies and grants go first, since only the topic's mark shows whose they are.
+// Deletes schema, policies and grants before the topic, since only the topic's mark shows whose
+// they are.
 static void records_delete(struct backlog_placing *self) {
     struct broker_principal principal;
     broker_topic_drop(self->topic);
@@ -271,11 +273,12 @@ static void placing_step(struct backlog_placing *self, rt_err err) {
     if (!self->found_id) return mark_store(self, self->queue_id);
     if (self->found_id != self->queue_id) return placing_end(self, RT_EEXIST);
     if (property_change(self, BACKLOG_END_PROPERTY, RT_BYTES(NULL, 0))) return;
-    // The source outlasts the mark, as the copied messages may.
+    // The source property is kept after the mark is removed, since the copied messages may remain,
+    // too.
     if (self->source.size &&
         property_change(self, BROKER_QUEUE_SOURCE_PROPERTY, rt_buf_bytes(&self->source)))
         return;
-    // A queue that 0.3 has made lacks this one.
+    // A queue that release 0.3 has made lacks this property.
     if (property_change(self, BROKER_WIDE_PRIORITY_PROPERTY, rt_bytes_of(wide_value(self)))) return;
     if (self->limits.size) return placing_end(self, RT_OK);
     if (!self->subscription) return subscription_create(self);

@@ -19,7 +19,7 @@ struct backlog_placing {
     uint8_t priority_max;
     struct rt_buf source;  // as in struct broker_backlog_options
     struct rt_buf limits;  // of a stream, which gets no subscription; empty: it is a queue
-    // Runs in a later turn. RT_EEXIST: the topic belongs to the queue `found_id`.
+    // Runs in a later turn. Fails with RT_EEXIST if the topic belongs to the queue `found_id`.
     void (*done)(struct backlog_placing *placing, rt_err err);
     void *context;
 

@@ -33,7 +33,7 @@ static void on_partition(struct broker_wait *wait, rt_err err) {
     if (!found && broker_topic_subscribing(wait->topic)) return visit_end(visit, RT_EBUSY);
     if (!found || !found->cursor || !broker_subscription_feeds_queue(found))
         return visit_end(visit, RT_OK);
-    // A consumer that is sent away would create the subscription again.
+    // A consumer that is disconnected would create the subscription again.
     if (found->is_fenced || found->consumer_count) return visit_end(visit, RT_EBUSY);
     visit->ending.done = on_unsubscribed;
     broker_topic_unsubscribe(found, &visit->ending);

@@ -19,8 +19,8 @@ struct broker_backlog_removal {
 void broker_backlog_remove(struct broker_service *service,
                            const struct broker_backlog_removal *removal);
 
-// A remote call (rpc/remote.h) to the owner of a topic, before a stream is declared on it. An
-// answer that is not empty says that the topic has messages from others than queues, which the
+// A remote call (rpc/remote.h) to the owner of a topic, before a stream is declared on it. A reply
+// that is not empty says that the topic has messages that did not come from queues, which the
 // limits of a stream would remove.
 #define BROKER_BACKLOG_FOREIGN_HANDLER "backlogs.foreign"
 

@@ -27,7 +27,7 @@ struct broker_replay {
     struct rt_timer review;
     bool is_busy;  // a lookup or a round is under way
 
-    // While it holds the entries of a round.
+    // These apply while the replay holds the entries of a round.
     bool has_entries, was_used;
     size_t used;            // so many of them are done
     struct rt_slice entry;  // the next one, if it is being unpacked
@@ -47,7 +47,7 @@ static void unpacking_end(struct broker_replay *self) {
     rt_slice_drop(&self->entry);
 }
 
-// An entry that was begun is read again.
+// Releases the entries of the round. One that was only partly used is read again.
 static void entries_release(struct broker_replay *self) {
     if (!self->has_entries) return;
     const struct broker_polled *polled = &self->item->polled;
@@ -79,8 +79,8 @@ static void omission_log(struct broker_replay *self, int64_t offset) {
                     (const char *)self->name.full.data, (long long)offset);
 }
 
-// The last chunk of a message becomes an entry with the payloads of all. Without them the message
-// is left out.
+// Begins to unpack an entry. The last chunk of a message is joined with the earlier chunks; if they
+// are missing, the message is left out.
 static void unpacking_begin(struct broker_replay *self, const struct broker_polled_entry *entry) {
     struct rt_slab_pool *pool = rt_loop_slabs(self->service->loop);
     struct rt_buf joined = {0};
@@ -154,7 +154,7 @@ static void search_start(struct broker_replay *self) {
     broker_offset_lookup_start(self->service, &self->name, &self->lookup);
 }
 
-// Returns false if the poll has failed for another reason than its offset.
+// Corrects an offset that is out of range. Returns false if the poll has failed for another reason.
 static bool range_mend(struct broker_replay *self) {
     const struct broker_offset_bounds *bounds = &self->item->bounds;
     const int64_t asked = self->item->polled.begin;

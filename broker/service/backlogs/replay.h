@@ -16,8 +16,8 @@ enum broker_replay_origin {
     BROKER_REPLAY_LAST,
     BROKER_REPLAY_TIME,    // the first message from this wall time on, in ms
     BROKER_REPLAY_OFFSET,  // one behind the end is waited for
-    // An offset that the topic has reached. If it lies behind the end, the topic was replaced, and
-    // is read from its first message on.
+    // An offset that the topic has reached. If it lies past the end, the topic was replaced, and is
+    // read from its first message on.
     BROKER_REPLAY_REACHED,
     BROKER_REPLAY_ORIGINS
 };
@@ -35,7 +35,8 @@ struct broker_replay *broker_replay_open(struct broker_service *service, struct 
 // Returns false while it is searching. Otherwise `place` has an offset, from which another replay
 // would go on with the same messages.
 bool broker_replay_place(const struct broker_replay *replay, struct broker_replay_start *place);
-// Takes the next message, which is valid until the next call and has no `id`. NULL: it reads one.
+// Takes the next message, which is valid until the next call and has no `id`. Returns NULL if one
+// has to be read first.
 const struct broker_backlog_message *broker_replay_next(struct broker_replay *replay,
                                                         int64_t *offset);
 // Goes back to the offset of a message that was taken, unless it is there or before it already.

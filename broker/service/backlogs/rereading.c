@@ -32,7 +32,7 @@ struct fetch {
     struct broker_backlog_op *op;
 };
 
-// Returns NULL behind the last message.
+// Returns NULL if `at` is past the last message.
 static struct broker_message *section_message(const struct backlog_section *section, size_t at) {
     struct broker_message *messages = (void *)section->messages.data;
     return at < section->messages.size / sizeof(*messages) ? &messages[at] : NULL;
@@ -102,7 +102,7 @@ static void message_keep(struct backlog_section *section, struct broker_message 
     message.payload = rt_slice_hold(message.payload);
     message.key = bytes_keep(section, message.key);
     message.ordering_key = bytes_keep(section, message.ordering_key);
-    // All messages of an entry share these two.
+    // All messages of an entry share the producer name and the schema version.
     const struct broker_message *first = section_message(section, 0);
     message.producer_name =
         first ? first->producer_name : bytes_keep(section, message.producer_name);

@@ -44,7 +44,8 @@ void backlog_ack_in_batch(struct broker_backlog *self, struct backlog_key key, u
     rt_free(words);
 }
 
-// If a claimed message has not been read yet, dispatch discards these chunks later.
+// Acknowledges the earlier chunks of a message. If a claimed message has not been read yet,
+// dispatch discards them later.
 static void earlier_chunks_ack(struct broker_backlog *self, uint64_t last) {
     const struct broker_chunked_message *message = broker_chunked_of(self->subscription, last);
     for (uint32_t i = 0; message && i + 1 < message->key.count; i++) {

@@ -25,7 +25,8 @@ struct broker_spill_page {
 
 // Neither event may close the spill.
 struct broker_spill_events {
-    // RT_EREFUSED: a limit of bytes is reached. After any error there is no page.
+    // Called when a write has ended. RT_EREFUSED means that a limit of bytes is reached. After any
+    // error there is no page.
     void (*written)(void *context, struct broker_spill_page page, rt_err err);
     // `bytes` is borrowed. After an error the page may be read again.
     void (*read)(void *context, struct rt_slice bytes, rt_err err);
@@ -47,7 +48,7 @@ void broker_spill_close(struct broker_spill *spill);
 // The page is `head` followed by `tail`, which may be empty. The spill takes its own references.
 void broker_spill_write(struct broker_spill *spill, struct rt_slice head, struct rt_slice tail);
 void broker_spill_read(struct broker_spill *spill, const struct broker_spill_page *page);
-// The page is not being read.
+// Frees a page, which must not be being read.
 void broker_spill_free_page(struct broker_spill *spill, const struct broker_spill_page *page);
 
 #endif

@@ -15,8 +15,8 @@
 
 enum { BACKLOG_READ_COUNT = 1000, BACKLOG_READ_BYTES = 1 << 20 };
 
-// Numbers of the subscription that show what others have done to it. Each is compared alone, since
-// changes of two can cancel out.
+// Counters of the subscription that show what others have done to it. Each is compared separately,
+// since changes of two can cancel out.
 struct backlog_withdrawals {
     uint64_t acked, partial_acks;  // these follow the backlog's own acknowledgements
     uint64_t foreign_unacked, foreign_entrusted;
@@ -25,14 +25,15 @@ struct backlog_withdrawals {
 // What the cursor does not tell about the unacknowledged entries up to the ordinal `counted`.
 struct backlog_counter {
     uint64_t counted;
-    // The furthest `counted` before a restart. The index has the delayed entries up to both.
+    // The furthest `counted` before a restart. The index has the delayed entries up to the higher
+    // of the two.
     uint64_t indexed;
     uint64_t sifted;  // the search for markers goes on behind this; a restart keeps it
     int64_t surplus;  // their messages minus their number
     uint64_t bytes;   // of their ready messages, if has_exact_bytes
     uint64_t mean_size;
     bool has_exact_bytes, needs_bytes;
-    // Without these or `needs_bytes`, it waits in front of entries in tiered storage.
+    // Without these or `needs_bytes`, the counter stops before entries in tiered storage.
     bool needs_count, seeks_urgent;
     bool is_irregular;  // an entry may be a batch or a chunk
     bool has_delays;
@@ -83,7 +84,7 @@ struct backlog_appends {
     struct rt_list waiting, submitted;
     size_t submitted_bytes;
     struct rt_timer pause;
-    // Of the entries that were stored before and after the opening.
+    // The publishers and identities of the entries that were stored before and after the opening.
     struct backlog_publisher *former, *present;
     struct backlog_identities former_identities, present_identities;
     struct rt_timer aging;           // of the identities
@@ -114,7 +115,7 @@ struct backlog_checkpoint {
 
 #define BACKLOG_NO_HORIZON UINT64_MAX
 
-// Ordinals. No entry behind `allowed` is taken, and the stored horizon is never below it.
+// These are ordinals. No entry after `allowed` is taken, and the stored horizon is never below it.
 struct backlog_horizon {
     uint64_t allowed;
     uint64_t wanted;              // to be stored; above `allowed` while that write is under way
@@ -194,9 +195,9 @@ void backlog_operation_end(struct broker_backlog *self);
 struct backlog_key backlog_key_of(const struct broker_backlog *self, struct broker_backlog_id id);
 bool backlog_is_acked(const struct broker_backlog *self, struct backlog_key key);
 bool backlog_is_ready(const struct broker_backlog *self, struct backlog_key key);
-// Returns whether the tenant has memory for a read. Otherwise the backlog changes when it has.
+// Returns whether the tenant has memory for a read. If not, `changed` follows when it has.
 bool backlog_may_read(struct broker_backlog *self);
-// Reads entries up to `last`. RT_ECLOSED: the backlog has left its topic meanwhile.
+// Reads entries up to `last`. Fails with RT_ECLOSED if the backlog has left its topic meanwhile.
 typedef void backlog_read_fn(void *context, const struct managed_read *read, rt_err err);
 void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, backlog_read_fn *done,
                   void *context);
@@ -205,12 +206,12 @@ void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, ba
 void backlog_counter_init(struct broker_backlog *self);
 // Goes on from the checkpoint. `is_current`: the cursor has not changed since then.
 void backlog_counter_begin(struct broker_backlog *self, bool is_current);
-// Whether it may leave the next entry uncounted, because that lies in tiered storage.
+// Whether the counter may leave the next entry uncounted, because that lies in tiered storage.
 bool backlog_counter_rests(const struct broker_backlog *self);
 void backlog_counter_advance(struct broker_backlog *self);
 void backlog_counter_restart(struct broker_backlog *self);
 void backlog_counter_check(struct broker_backlog *self);  // notices what others have withdrawn
-// A message of the entry was taken without being read.
+// Called when a message of the entry was taken without being read.
 void backlog_counter_claim(struct broker_backlog *self, uint64_t ordinal);
 // Enters the entry into the index of delayed entries, unless it is due.
 void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
@@ -219,7 +220,7 @@ void backlog_counter_add_delay(struct broker_backlog *self, uint64_t ordinal,
 uint64_t backlog_counter_next_unindexed(const struct broker_backlog *self, uint64_t ordinal);
 void backlog_counter_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
                              int64_t deliver_at_ms);
-// Whether entries may turn out to have other messages than it has counted.
+// Whether entries may turn out to have another number of messages than was counted.
 static inline bool backlog_counter_is_provisional(const struct backlog_counter *counter) {
     return counter->may_be_low || counter->chains;
 }
@@ -231,10 +232,11 @@ bool backlog_is_free(const struct broker_backlog *self, uint64_t ordinal);
 void backlog_weighing_add(struct broker_backlog *self, struct backlog_weight *weight);
 // Takes over the weight of an unweighed entry, which is counted already.
 void backlog_weighing_supply(struct broker_backlog *self, struct backlog_weight *weight);
-// Follows the changes by others. False: one concerns an unweighed entry, and a restart is due.
+// Applies the changes that others have made. Returns false if one concerns an unweighed entry, so
+// that a restart is due.
 bool backlog_weighing_revise(struct broker_backlog *self);
 void backlog_counter_take(struct backlog_counter *counter, uint64_t ordinal, size_t size);
-// The backlog has acknowledged `count` messages of the entry.
+// Called when the backlog has acknowledged `count` messages of the entry.
 void backlog_counter_settle(struct backlog_counter *counter, uint64_t ordinal, uint32_t count,
                             bool is_finished);
 

@@ -24,7 +24,7 @@ void broker_backlog_limit(struct broker_backlog *backlog, struct broker_stream_l
     backlog_wake(backlog);
 }
 
-// After an error the next owner stores them.
+// After an error the next owner of the topic stores the limits.
 static void on_saved(struct managed_op *op, rt_err err) {
     struct limits_save *save = rt_container_of(op, struct limits_save, op);
     if (err) backlog_fail(save->backlog, RT_EAGAIN);
@@ -80,7 +80,7 @@ void backlog_stream_locate_start(struct broker_backlog *self) {
     broker_offsets_ask(self->topic, &search->query);
 }
 
-// It opens only when each new entry gets its offset.
+// A stream opens only once each new entry gets its offset.
 void backlog_stream_advance(struct broker_backlog *self) {
     if (!self->stream.is_saved && !self->stream.is_saving) limits_save(self);
     backlog_stream_locate_start(self);

@@ -5,7 +5,7 @@
 #include "broker/topic/ordinal_set.h"
 #include "runtime/hash.h"
 
-// A message at this owner. `index` is 0 unless it is in a batch.
+// Identifies a message at this owner of the topic. `index` is 0 unless it is in a batch.
 struct backlog_key {
     uint64_t ordinal;
     uint32_t index, batch_size;
@@ -37,7 +37,8 @@ bool backlog_taken_remove(struct backlog_taken *taken, struct backlog_key key);
 struct backlog_taken_batch *backlog_taken_batch(const struct backlog_taken *taken,
                                                 uint64_t ordinal);  // or NULL
 uint64_t backlog_taken_last(const struct backlog_taken *taken);     // the highest ordinal, or 0
-// Removes the messages of an entry that the user has not acknowledged, if it has any.
+// Removes the taken messages of an entry, if any, although the backlog's user has not acknowledged
+// them.
 void backlog_taken_withdraw(struct backlog_taken *taken, uint64_t ordinal);
 // Withdraws the messages of a batch that have no bit in `words`. It may free the batch.
 void backlog_taken_keep_only(struct backlog_taken *taken, struct backlog_taken_batch *batch,

@@ -1,5 +1,6 @@
 // Urgent messages overtake others in two of three turns. The subscription still delivers in the
-// order of the log. An urgent entry is read a second time, ahead of it, and is skipped later.
+// order of the log, so an urgent entry is read separately, ahead of it, and is skipped when the
+// subscription delivers it.
 #include "broker/service/backlogs/state.h"
 #include "broker/topic/entry_properties.h"
 
@@ -77,7 +78,8 @@ static void on_read(void *context, const struct managed_read *read, rt_err err) 
     rt_list_push_back(&self->urgent.entries, &entry->link);
 }
 
-// The largest entry of the last reads sets the number of the next ones.
+// Starts as many reads as fit in READ_BYTES_MAX, estimated from the largest entry of the previous
+// round.
 static void entries_read(struct broker_backlog *self, uint64_t ordinal) {
     struct backlog_urgent *urgent = &self->urgent;
     size_t count = urgent->largest ? READ_BYTES_MAX / urgent->largest + 1 : 1;
@@ -95,7 +97,7 @@ static void entries_read(struct broker_backlog *self, uint64_t ordinal) {
 
 // TAKING
 
-// Another consumer of the subscription could get the same entry, so then none overtakes.
+// Nothing overtakes while the subscription has another consumer, which could get the same entry.
 bool backlog_urgent_overtakes(struct broker_backlog *self, uint64_t oldest) {
     struct backlog_urgent *urgent = &self->urgent;
     uint64_t ordinal = ready_next(self, 1);

@@ -8,7 +8,8 @@
 
 // ONE ENTRY
 
-// Whether an open transaction has acknowledged the message. Without a batch size: any of the entry.
+// Whether an open transaction has acknowledged the message, or any message of the entry if the key
+// has no batch size.
 static bool is_held(const struct broker_backlog *self, struct backlog_key key) {
     return self->subscription->txn_changes &&
            broker_txn_holds_entry(self->subscription, key.ordinal,
@@ -40,7 +41,8 @@ static int64_t ready_bytes(const struct broker_backlog *self, const struct backl
     return bytes;
 }
 
-// Marks a count that holds only until others change something, or the backlog is closed.
+// Returns `count`, and marks it as provisional: it holds only until others change something, or the
+// backlog is closed.
 static uint32_t count_for_now(struct backlog_counter *counter, struct backlog_weight *weight,
                               uint32_t count) {
     counter->may_be_low = counter->is_irregular = weight->is_provisional = true;
@@ -68,14 +70,15 @@ static uint32_t chunk_count(struct broker_backlog *self, struct backlog_weight *
     return count_for_now(counter, weight, 0);
 }
 
-// An entry that another consumer holds, or a delayed batch, counts as what is subtracted for it.
+// Returns the number of messages that the entry adds to the count. For an entry that another
+// consumer holds, or a delayed batch, that is the number which is subtracted for it.
 static uint32_t message_count(struct broker_backlog *self, struct backlog_weight *weight) {
     struct backlog_counter *counter = &self->counter;
     const uint64_t ordinal = weight->ordinal;
     const struct broker_pending *foreign = foreign_pending(self, ordinal);
     const bool is_in_txn = is_held(self, (struct backlog_key){.ordinal = ordinal});
     if (weight->is_damaged) return 0;  // dispatch reports it
-    // Copies of chunks before and behind a message that others have do not form another one.
+    // Duplicate chunks before and after a message that others hold must not form a second message.
     if (weight->is_chunk && (foreign || is_in_txn))
         backlog_chains_forget(&counter->chains, &weight->chunk.key);
     if (foreign && (weight->is_chunk || weight->batch_size))
@@ -88,7 +91,8 @@ static uint32_t message_count(struct broker_backlog *self, struct backlog_weight
                                   weight->batch_size);
 }
 
-// Sets the entry's shares. Returns whether they may change without an acknowledgement of it.
+// Sets the entry's shares of the counts. Returns whether they may change without an acknowledgement
+// of the entry.
 static bool weigh(struct broker_backlog *self, struct backlog_weight *weight) {
     weight->bytes = 0;
     weight->is_provisional = false;

@@ -70,7 +70,7 @@ static size_t memory_of(const struct backlog_weight *weight) {
     return sizeof(*weight) + weight->size_count * sizeof(*weight->sizes);
 }
 
-// Weights leave half of the tenant's state to its other uses.
+// Weights leave half of the tenant's budget for state to its other uses.
 static size_t memory_limit(const struct backlog_weights *self) {
     return rt_budget_is_scarce(self->budget) ? MEMORY_MIN : MEMORY_MAX;
 }

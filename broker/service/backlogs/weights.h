@@ -1,5 +1,5 @@
-// What single entries add to a message counter, and what it has to know to count them again without
-// reading them. Entries beyond a budget of memory are only listed.
+// A weight is what one entry adds to a message counter, and what the counter needs to count it
+// again without reading it. Entries beyond a memory budget are only listed.
 #ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_WEIGHTS_H
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_WEIGHTS_H
 
@@ -19,7 +19,7 @@ struct backlog_weight {
     uint32_t sizes[];     // of its readable messages; a chunk has that of its whole message
 };
 
-// All zero but for `budget`: empty. An entry is either in `weighed` or in `unweighed`.
+// Empty if all members but `budget` are zero. An entry is either in `weighed` or in `unweighed`.
 struct backlog_weights {
     struct backlog_weight *items;  // uthash by ordinal
     struct broker_ordinal_set weighed, unweighed;
@@ -33,17 +33,17 @@ struct backlog_weights {
 struct backlog_weight *backlog_weight_new(struct rt_loop *loop, const struct managed_entry *entry,
                                           const struct broker_entry_facts *facts);
 
-// The same for a message that the backlog has appended.
+// Like backlog_weight_new, for a message that the backlog has appended.
 struct backlog_weight *backlog_weight_of_own(uint64_t ordinal, size_t size, bool is_delayed);
 
-// Takes the weight over. An unsettled one is kept also beyond the budget, and others are kept in
-// the order of the log.
+// Takes over the weight. An unsettled one is kept even beyond the budget; others are kept in the
+// order of the log.
 void backlog_weights_add(struct backlog_weights *self, struct backlog_weight *weight,
                          bool is_unsettled);
 // Returns NULL if the entry is not weighed.
 struct backlog_weight *backlog_weights_find(const struct backlog_weights *self, uint64_t ordinal);
 void backlog_weights_remove(struct backlog_weights *self, uint64_t ordinal);
-// Returns the first unweighed entry if there is room for many weights, otherwise 0.
+// Returns the first unweighed entry if there is free memory for many weights, otherwise 0.
 uint64_t backlog_weights_wanted(const struct backlog_weights *self);
 void backlog_weights_clear(struct backlog_weights *self);
 

@@ -51,7 +51,8 @@ static const struct broker_definition *user_record(const struct access *self) {
                             self->worker->key);
 }
 
-// Users that the clusters had before they shared them are only found, and are no namesakes.
+// Returns whether the record is of a later user with the same name. Users that the clusters had
+// before they shared them are only found, and do not count.
 static bool is_later_user(const struct broker_definition *record, int64_t generation) {
     return record && record->form == BROKER_DEFINITION_SET &&
            broker_user_generation(record->value) > generation;
@@ -91,7 +92,7 @@ static void on_synced(struct broker_tables_sync *sync) {
     broker_definition_done(self->worker, err, NULL);
 }
 
-// A former keeper may have applied a change that this broker's copy still lacks.
+// Syncs first, since a former keeper may have applied a change that this broker's copy still lacks.
 static void access_read(struct broker_definition_worker *worker) {
     struct access *self = worker->state;
     broker_tables_sync(self->tables, &self->sync);
@@ -141,7 +142,7 @@ static void on_removed(struct broker_manage_request *request) {
     if (was_closed) access_free(self);
 }
 
-// When another cluster has removed the user that this one has; 0: it has not.
+// Returns when another cluster has removed the user that this cluster has, or 0 if it has not.
 static int64_t removal_ms_of(const struct access *self) {
     const struct broker_definition *record = user_record(self);
     if (record && !record->value) return record->changed_ms;
@@ -149,7 +150,8 @@ static int64_t removal_ms_of(const struct access *self) {
     return json_integer_value(json_object_get(record->value, BROKER_USER_REMOVAL_MS));
 }
 
-// A user also has rights that only this cluster knows.
+// Removes the user through a management request, since a user also has rights that only this
+// cluster knows.
 static void user_remove(struct access *self) {
     struct broker_definition_worker *worker = self->worker;
     struct broker_principal principal;
@@ -167,8 +169,8 @@ static void user_remove(struct access *self) {
     broker_principal_fini(&principal);
 }
 
-// A change of a user that was removed here is not applied. The worker then reads the namesake as a
-// change of this cluster, and sends it again.
+// A change of a user that was removed here is not applied. The worker then reads the new user of
+// that name as a change of this cluster, and sends it again.
 static void user_apply(struct broker_definition_worker *worker) {
     struct access *self = worker->state;
     const struct broker_definition *record = user_record(self);

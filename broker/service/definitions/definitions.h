@@ -39,17 +39,19 @@ struct broker_definition_worker {
 
 struct broker_definition_kind {
     const char *name;  // static, and the same in all releases: "amqp"
-    // It travels only if the operator asks for it, and then replaces what a cluster had before.
+    // The kind is replicated only if the operator asks for it, and then replaces what a cluster had
+    // before.
     bool is_optional;
-    // It is also accepted from a cluster that the namespace does not list here.
+    // The kind is also accepted from a cluster that the namespace does not list here.
     bool is_one_way;
-    // It is in the configuration store, so it does not travel if clusters share that.
+    // The kind is in the configuration store, so it is not replicated if the clusters share that
+    // store.
     bool is_in_shared_store;
-    // Whether `read` may give something else after `apply` of this key. That is then not sent, and
-    // is no conflict. NULL: it never does.
+    // Returns whether `read` may give another value than `apply` has got for this key. That value
+    // is then not sent, and is no conflict. If NULL, that never happens.
     bool (*is_translated)(const char *key);
-    // Not NULL: the kind is guarded. A removal that was made while the clusters did not share is
-    // late, and is taken back. So is one from before the adoption of a restored cluster, if this
+    // If not NULL, the kind is guarded: a removal that was made while the clusters did not share is
+    // late, and is undone. So is one from before the adoption of a restored cluster, if this
     // returns true for its key.
     bool (*has_messages)(const char *key);
 
@@ -60,14 +62,15 @@ struct broker_definition_kind {
 
     // Each operation ends with broker_definition_done, perhaps before it returns.
 
-    // Calls broker_definition_found for each local key. Runs at first, and then now and then.
+    // Calls broker_definition_found for each local key. Runs at the start, and then periodically.
     void (*list)(struct broker_definition_worker *worker);
-    // The result has every `apply` that has ended. A missing value must be certain, since it
-    // deletes the definition everywhere. NULL, like `list`: the kind has only events.
+    // Reads the local value, which must reflect every `apply` that has ended. A missing value must
+    // be certain, since it deletes the definition everywhere. NULL, like `list`, if the kind has
+    // only events.
     void (*read)(struct broker_definition_worker *worker);
-    // May run twice. The value is from another cluster, and has to be checked. After an error it is
-    // repeated, with growing pauses, and reported; RT_ENOTFOUND, for something that the definition
-    // belongs to and that does not exist here, is not reported.
+    // Applies a value from another cluster, which has to be checked. May run twice. After an error
+    // it is retried with growing pauses, and reported. RT_ENOTFOUND, meaning that the definition's
+    // subject does not exist here, is not reported.
     void (*apply)(struct broker_definition_worker *worker);
 };
 
@@ -78,17 +81,18 @@ void broker_definitions_register(struct broker_service *service,
 // `why` is for the operator, and may be NULL. It is copied.
 void broker_definition_done(struct broker_definition_worker *worker, rt_err err, const char *why);
 void broker_definition_found(struct broker_definition_worker *worker, const char *key);
-// The key may have been created, changed or deleted here, also by `apply`. At any time.
+// Reports that the key may have been created, changed or deleted here, also by `apply`. May be
+// called at any time.
 void broker_definition_changed(struct broker_definition_worker *worker, const char *key);
-// Any key may have changed: `list` runs again, and every key is read.
+// Reports that any key may have changed: `list` runs again, and every key is read.
 void broker_definition_rescan(struct broker_definition_worker *worker);
 
 // What the table says about a key of a guarded kind. Not for a worker that is closed.
 struct broker_definition_state {
     bool exists;   // some cluster has a value
     bool is_late;  // its last change is, as described at `has_messages`
-    // The cluster whose value this one has got or is to get, valid during this turn. NULL: the
-    // value was here before, or that is not known yet.
+    // The cluster whose value this cluster has got or is to get, valid during this turn. NULL if
+    // the value was here before, or that is not known yet.
     const char *source;
 };
 struct broker_definition_state broker_definition_state(struct broker_definition_worker *worker,
@@ -111,8 +115,8 @@ bool broker_definitions_are_comparing(const struct broker_service *service);
 struct broker_definitions_intake {
     const char *space, *cluster;  // borrowed until `done`, like the records
     const json_t *records;        // NULL: the other cluster only compares
-    // Called once, perhaps before the start has returned. Takes `answer`. RT_EINVAL: `records`
-    // is no list, or too long. RT_EAGAIN: the sender has to repeat the request.
+    // Called once, perhaps before the start has returned. Takes `answer`. Fails with RT_EINVAL if
+    // `records` is no list or too long, and with RT_EAGAIN if the sender has to repeat the request.
     void (*done)(struct broker_definitions_intake *intake, rt_err err, json_t *answer);
 };
 void broker_definitions_take(struct broker_service *service,

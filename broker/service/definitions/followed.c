@@ -28,7 +28,8 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     if (!is_known) rt_timer_retry(&self->timer, RT_RETRY_NORMAL);
 }
 
-// Only a read leaves a watch on a record that does not exist.
+// Lists a record only after a read has found it, since only a read leaves a watch on a record that
+// does not exist.
 static void on_probed(struct meta_record_op *op, rt_err err) {
     struct followed *self = rt_container_of(op, struct followed, op);
     if (err || !self->lists || !self->changed) return on_read(op, err);

@@ -16,7 +16,8 @@ static bool is_listed(const struct taking *self) {
     return rt_json_has_text(self->space->clusters, self->intake->cluster);
 }
 
-// A kind that this broker lacks is stored: the keeper or a third cluster may have it.
+// Returns why a record of this kind is refused, or NULL. A kind that this broker lacks is stored,
+// since the keeper or a third cluster may have it.
 static const char *refusal_of(const struct taking *self, const char *name) {
     const struct broker_definitions *all = self->space->all;
     struct broker_definition_kind kind = {.name = name};
@@ -49,15 +50,16 @@ static void record_take(struct taking *self, struct broker_definition *record,
     definitions_write_record(write, record);
 }
 
-// An age does not depend on the sender's clock.
+// Converts a record's age to a time on this cluster's clock. An age does not depend on the sender's
+// clock.
 static int64_t local_ms_of(const struct taking *self, const json_t *age) {
     const int64_t now_ms = definitions_now_ms(self->space->all->service);
     const int64_t age_ms = json_is_integer(age) ? json_integer_value(age) : -1;
     return age_ms >= 0 && age_ms < now_ms ? now_ms - age_ms : 0;
 }
 
-// A record that is not understood, as of a later release, holds no other one up. `names` has those
-// that were taken, since one write cannot have a record twice.
+// A record that is not understood, as of a later release, does not block the others. `names` has
+// the records that were taken, since one write cannot have a record twice.
 static void json_take(struct taking *self, const json_t *json, json_t *names,
                       struct definitions_write *write) {
     char name[BROKER_DEFINITION_NAME_SIZE];

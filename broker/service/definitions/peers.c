@@ -12,7 +12,8 @@
 #include "broker/types/admin_reply.h"
 #include "runtime/backoff.h"
 
-// Each namespace lengthens the pauses, which bounds the requests of a broker to a cluster.
+// Each namespace adds SPACE_MS to the pause between comparisons, which bounds the requests of a
+// broker to a cluster.
 enum { COMPARE_MS = 5000, SPACE_MS = 50 };
 enum { BATCH_BYTES = 256 << 10, FAILURES_LOGGED = 6 };
 
@@ -124,9 +125,9 @@ static bool terms_take(struct peer *self, const json_t *answer) {
     return have_changed;
 }
 
-// A bucket stays different if the other cluster refuses records or does not send its own. It is
-// not sent again while sending it has changed neither digest. Each answer counts for that, since a
-// restore may bring a former digest back.
+// A bucket stays different if the other cluster refuses records or does not send its own. So it is
+// not sent again while sending it has changed neither digest. Every reply is checked for that,
+// since a restore may bring a former digest back.
 static void buckets_compare(struct peer *self, const json_t *buckets, bool repairs) {
     const struct definitions_table *table = &self->space->table;
     uint64_t differing = 0;
@@ -145,7 +146,8 @@ static void buckets_compare(struct peer *self, const json_t *buckets, bool repai
     self->is_compared |= repairs;
 }
 
-// A comparison that succeeds does not show that records are accepted, too.
+// A successful comparison does not clear the failures while records are unsent, since it does not
+// show that records are accepted.
 static void answer_take(struct peer *self, const json_t *answer) {
     bool was_comparison = !json_object_size(self->flying);
     bool repairs = terms_take(self, answer) || was_comparison;

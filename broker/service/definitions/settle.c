@@ -34,8 +34,9 @@ static enum definition_step keep_own(const struct comparison *c) {
     return DEFINITION_REST;
 }
 
-// The record of a subject that no cluster has any more must not stay for ever. So a cluster that
-// loses the subject says so, and a cluster that still has it answers with its value.
+// Called when the subject is missing here. The record of a subject that no cluster has must not
+// stay for ever, so a cluster that loses the subject says so, and a cluster that still has it
+// replies with its value.
 static enum definition_step subject_miss(const struct comparison *c) {
     struct broker_definition *record = c->record;
     bool has_lost = record->here.base && !record->here.is_pending && c->view->publishes;
@@ -69,14 +70,15 @@ static bool follows(const struct comparison *c) {
            record->first == c->local;
 }
 
-// The clusters that have removed the value get it as one from before they shared it.
+// Undoes a late removal. The clusters that have removed the value get it back as one from before
+// they shared it.
 static enum definition_step removal_take_back(const struct comparison *c) {
     const enum definition_step step = publish(c, BROKER_DEFINITION_FOUND);
     c->record->local_ms = 0;
     return step;
 }
 
-// There is a local value, and the record is missing or a tombstone.
+// Called when there is a local value, and the record is missing or a tombstone.
 static enum definition_step value_announce(const struct comparison *c) {
     enum broker_definition_form form = c->record->form;
     if (c->has_arrived && form == BROKER_DEFINITION_REMOVED && c->view->is_late)
@@ -88,8 +90,8 @@ static enum definition_step value_announce(const struct comparison *c) {
     return publish(c, BROKER_DEFINITION_FOUND);
 }
 
-// The local value and that of the record differ. A subject that was created here, or whose value
-// was only found elsewhere, may be another one than the record means.
+// Called when the local value and the record's differ. A subject that was created here, or whose
+// value was only found elsewhere, may not be the one that the record means.
 static enum definition_step values_reconcile(const struct comparison *c) {
     bool is_found = c->record->form == BROKER_DEFINITION_FOUND && c->view->made_ms;
     if (is_found || !c->has_arrived) return c->view->is_copy ? DEFINITION_REST : keep_own(c);
@@ -106,7 +108,8 @@ static enum definition_step difference_settle(const struct comparison *c) {
     return c->record->value ? values_reconcile(c) : value_announce(c);
 }
 
-// What a translating kind makes of a record counts as equal to it, also if `apply` was interrupted.
+// The value that a translating kind makes of a record counts as equal to it, even if `apply` was
+// interrupted.
 static bool translation_rests(const struct comparison *c) {
     struct broker_definition_here *here = &c->record->here;
     if (here->next) here->base = c->local;
@@ -125,7 +128,7 @@ enum definition_step definition_settle(struct broker_definition *record,
                            .is_fresh = !here->base || here->made_ms != view->made_ms,
                            .has_arrived = here->is_pending};
     if (view->lacks_subject) return subject_miss(&c);
-    // A copy of the metadata to other servers gives every subject a new time.
+    // Copying the metadata to other servers gives every subject a new creation time.
     if (record->value && c.local == here->base) {
         here->made_ms = view->made_ms;
         c.is_fresh = false;

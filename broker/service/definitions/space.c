@@ -1,5 +1,5 @@
-// A namespace whose definitions travel: which broker is its keeper, and what a changed record sets
-// off there.
+// A namespace whose definitions are replicated: which broker is its keeper, and what a changed
+// record triggers there.
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,8 @@ struct definitions_space *definitions_space_find(const struct broker_definitions
     return space;
 }
 
-// The list of clusters and the property for queues come by two reads, of which either may be first.
+// Uses the latest of all times, since the list of clusters and the property for queues come from
+// two reads, of which either may be first.
 int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption) {
     const json_t *options = definitions_json(&self->table, BROKER_DEFINITION_OPTIONS);
     const struct offload_storage *storage = self->all->service->topics->storage->offload;

@@ -53,7 +53,8 @@ struct definitions_table {
     size_t count, note_count;
     struct rt_list writes;
     bool is_loaded;
-    // `entry` is NULL when the table has been loaded. `is_new`: the definition has another version.
+    // Called when a record has changed, or with `entry` NULL when the table has been loaded.
+    // `is_new` means that the definition has another version.
     void (*changed)(struct definitions_table *table, const struct definitions_entry *entry,
                     bool is_new);
 };
@@ -108,13 +109,13 @@ void definitions_write_start(struct definitions_write *write, definitions_writte
 // workers.c
 
 const struct definitions_table *definitions_worker_table(struct broker_definition_worker *worker);
-// The value that `read` is about to give is older than the record that waits, even if it is new
-// here, and so is no change of this cluster.
+// Declares that the value which `read` is about to give is older than the waiting record, even if
+// it is new here, and so is no change of this cluster.
 void definitions_worker_yield(struct broker_definition_worker *worker);
 // Whether the keeper has a worker for the kind.
 bool definitions_kind_runs(const struct definitions_space *space,
                            const struct broker_definition_kind *kind);
-// Opens and closes workers, so that a keeper has one for each kind that travels.
+// Opens and closes workers, so that a keeper has one for each kind that is replicated.
 void definitions_workers_review(struct definitions_space *space);
 void definitions_workers_rescan(struct definitions_space *space);
 void definitions_workers_note(struct definitions_space *space, const char *kind, const char *key,
@@ -138,11 +139,11 @@ void definitions_peers_tell(const struct definitions_space *space,
 
 struct definitions_space *definitions_space_find(const struct broker_definitions *all,
                                                  struct rt_bytes name);
-// Opens the space if it is not open. Takes `clusters`.
+// Opens the namespace if it is not open. Takes `clusters`.
 void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters,
                            int64_t changed_ms);
-// Returns when the list of clusters or the choice of what is shared last changed; at least 1.
-// `since_adoption`: or when this cluster was adopted, if that is later.
+// Returns when the list of clusters or the choice of what is shared last changed; at least 1. With
+// `since_adoption`, returns when this cluster was adopted, if that is later.
 int64_t definitions_period_ms(const struct definitions_space *self, bool since_adoption);
 void definitions_space_close(struct definitions_space *self);
 void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
@@ -152,9 +153,9 @@ void definitions_space_note(struct definitions_space *self, const char *kind, co
 
 void definitions_survey_start(struct broker_definitions *all);
 void definitions_survey_stop(struct broker_definitions *all);
-// Opens the space, if the namespace exists, although it may list no other cluster.
+// Opens the namespace if it exists, even if it lists no other cluster.
 void definitions_survey_admit(struct broker_definitions *all, const char *space);
-// Whether it is known if the namespace, which exists, is replicated.
+// Returns whether it is known yet if this existing namespace is replicated.
 bool definitions_survey_has_read(const struct broker_definitions *all, const char *space);
 
 // withdrawal.c

@@ -13,7 +13,7 @@
 struct subject;
 typedef void subject_fn(struct subject *self);
 
-// It is the worker's state from subject_new to subject_end.
+// The worker's state from subject_new to subject_end.
 struct subject {
     struct broker_definition_worker *worker;
     struct rt_arena arena;

@@ -1,5 +1,5 @@
 // The filters and other settings of replicated subscriptions. The key is "TOPIC/SUBSCRIPTION". The
-// owners of the partitions have them, so they are read and set through the own admin API.
+// owners of the partitions have them, so they are read and set through this cluster's admin API.
 #include <string.h>
 
 #include "broker/parts/queues/shared/queue_settings.h"
@@ -134,7 +134,7 @@ static void ask(struct subject *self, const char *method, const char *rest, cons
                              &self->arena);
 }
 
-// Puts the answer into `scratch`. Returns NULL after ending the operation.
+// Parses the reply into `scratch`. On failure it ends the operation and returns NULL.
 static struct subject *answer_take(struct broker_peer_request *request) {
     struct subject *self = rt_container_of(request, struct subject, http);
     const char *why = "the answer of the own admin API cannot be read";
@@ -205,8 +205,8 @@ static void on_cursor(struct broker_steps *steps, rt_err err) {
     struct subject *self = subject_of(steps);
     if (err) return subject_end(self, err, NULL);
     self->worker->made_ms = steps->record.made_ms;
-    // A subscription is reported before the other cluster has it, but takes no settings of a
-    // separate one.
+    // Settings are reported even before the other cluster has the subscription. They are applied
+    // only to a confirmed one, so that none come from a separate subscription of that name.
     ask(self, "GET",
         self->applies ? "replicatedSubscriptionStatus?confirmed=true"
                       : "replicatedSubscriptionStatus",

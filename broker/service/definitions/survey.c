@@ -175,7 +175,7 @@ void definitions_survey_admit(struct broker_definitions *all, const char *space)
     followed_refresh(item->record);
 }
 
-// A name of the first version has a cluster, and is never replicated.
+// A namespace name in Pulsar's v1 form contains a cluster, and is never replicated.
 bool definitions_survey_has_read(const struct broker_definitions *all, const char *space) {
     const size_t tenant_size = strcspn(space, "/");
     struct item *tenant = NULL, *item = NULL;

@@ -20,7 +20,8 @@ static void on_managed(struct subject *self) {
 
 // CONFIGS
 
-// A configuration store of several clusters has one record of a partitioned topic for all of them.
+// Returns whether this cluster has its own configs of the topic. A configuration store of several
+// clusters has one record of a partitioned topic for all of them.
 static bool has_own_configs(const struct subject *self) {
     return self->exists && !self->is_apart &&
            !(self->record.partitions && self->worker->service->config->locations.shared);
@@ -90,7 +91,8 @@ static void on_deleted(struct subject *self) {
     subject_end(self, RT_OK, NULL);
 }
 
-// The topic is replicated again, unless its messages could then go to a successor.
+// Declines another cluster's deletion. The topic is then replicated again, unless its messages
+// could go to a successor of the same name there.
 static void deletion_decline(struct subject *self) {
     struct broker_definition_worker *worker = self->worker;
     const struct broker_definition *configs =

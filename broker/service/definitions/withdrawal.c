@@ -1,6 +1,7 @@
-// Takes a shared right from a user that another cluster has removed. That cluster may have given
-// the right to a namesake since, in a record that has arrived or is still on its way. So the change
-// gets the lowest version that replaces the known record, and the keeper applies it.
+// Withdraws a shared right from a user that another cluster has removed. That cluster may since
+// have given the right to a new user of that name, in a record that has arrived or is still on its
+// way. So the change gets the lowest version that replaces the known record, and the keeper applies
+// it.
 #include <string.h>
 
 #include "broker/service/definitions/state.h"

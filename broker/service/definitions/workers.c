@@ -1,6 +1,6 @@
-// A worker takes the keys of one kind in turn: it reads the local value, settles it with the
-// record, stores the record, and applies it. After applying it reads the key again, which ends the
-// matter.
+// A worker takes the keys of one kind in turn: it reads the local value, reconciles it with the
+// record, stores the record, and applies it. After applying it reads the key again, which completes
+// the work on it.
 #include <stdio.h>
 #include <string.h>
 
@@ -68,7 +68,7 @@ static void retry_later(struct worker *self) {
     if (!rt_timer_is_armed(&self->retry)) rt_timer_backoff(&self->retry, policy, ++self->failures);
 }
 
-// `why` NULL: the failure is usual, and not reported.
+// Keeps the key for a retry. If `why` is NULL, the failure is expected, and not reported.
 static void failure_keep(struct worker *self, const char *why) {
     const json_t *former = json_object_get(self->failed, self->key);
     const char *former_why = json_string_value(json_array_get(former, 0));
@@ -174,7 +174,8 @@ static const struct broker_definition *record_load(struct worker *self) {
     return NULL;
 }
 
-// An event has no local value: it is done when it has been applied. An empty one takes it back.
+// An event has no local value: it is done when it has been applied. Publishing an empty event
+// undoes it.
 static void event_settle(struct worker *self) {
     const struct broker_definition *stored = record_load(self);
     struct broker_definition *record = &self->record;
@@ -221,7 +222,8 @@ static bool is_listing_stored(const struct worker *self) {
            definitions_period_ms(self->space, true);
 }
 
-// For the next keeper. A write that fails is repeated when the worker rests again.
+// Records for the next keeper that all keys were read. A failed write is retried when the worker is
+// idle again.
 static void listing_store(struct worker *self) {
     if (!self->knows_all || self->kind->has_messages || is_listing_stored(self)) return;
     const json_int_t period_ms = definitions_period_ms(self->space, true);
@@ -237,7 +239,8 @@ static bool is_creation(const struct worker *self, const json_t *value) {
            (self->knows_all || is_listing_stored(self));
 }
 
-// At the first read in a period, only a change that the kind has reported since is of it.
+// At the first read in a period, a change counts as made in that period only if the kind has
+// reported it since the period began.
 static void value_settle(struct worker *self, json_t *value, bool lacks_subject) {
     const struct broker_definition *stored = record_load(self);
     const struct broker_definition_here former = self->record.here;
@@ -265,11 +268,12 @@ static void value_settle(struct worker *self, json_t *value, bool lacks_subject)
     if (value &&
         json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) > BROKER_DEFINITION_BYTES_MAX)
         return key_end(self, true, "its value is larger than 320 KiB");
-    // Another value than the applied one is a change of this cluster, and must not be overwritten.
+    // A value that differs from the applied one is a change of this cluster, and must not be
+    // overwritten.
     if (self->applied) self->record.here.base = self->record.here.next = self->applied;
     if (self->yields) self->record.here.base = broker_definition_digest(value);
     self->step = definition_settle(&self->record, &view);
-    // Like a found value, a new one replaces none that another cluster has never shared.
+    // Like a found value, a new one must not replace a value that another cluster has never shared.
     if (is_created && !stored) self->record.first = self->record.digest;
     // A change may have waited for the worker, and must not seem younger than it is.
     const bool is_published = self->record.version != (stored ? stored->version : 0);
@@ -298,7 +302,7 @@ static void read_end(struct worker *self, rt_err err, const char *why) {
 static void apply_end(struct worker *self, rt_err err, const char *why) {
     if (err || !self->space) return key_end(self, true, err == RT_ENOTFOUND ? NULL : why);
     self->applied = self->record.digest;
-    // Another key may have waited for this one.
+    // Retries the failed keys soon, since one of them may have waited for this key.
     if (json_object_size(self->failed) && self->failures > 1) {
         self->failures = 0;
         rt_timer_cancel(&self->retry);

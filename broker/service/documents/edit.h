@@ -11,7 +11,8 @@
 enum { BROKER_DOCUMENT_BYTES_MAX = 256 << 10 };
 
 struct broker_document_edit {
-    // Changes the stored object, or an empty one. Runs again if another edit came in between.
+    // Changes the stored object, or an empty one if there is none. Runs again if another edit came
+    // in between.
     rt_err (*change)(struct broker_document_edit *edit, json_t *document, struct rt_why *why);
     // Called once in a later turn. After a time-out the change may have been made.
     void (*done)(struct broker_document_edit *edit, enum broker_manage_error error,

@@ -97,7 +97,7 @@ static struct rt_bytes folder_path(const struct broker_folder *self) {
     return RT_BYTES(self->path.data, self->path_size);
 }
 
-// Valid until the next call.
+// Returns the path of the key's record, valid until the next call.
 static struct rt_bytes key_path(struct broker_folder *self, struct rt_bytes key) {
     self->path.size = self->path_size + 1;
     rt_buf_append(&self->path, key);
@@ -124,7 +124,7 @@ static void on_reply(struct meta_client_op *op, rt_err err, const struct proto_z
     rt_free(request);
 }
 
-// Nothing is concluded from an error. Everything is read again after a pause.
+// Reads everything again after a pause. Nothing is concluded from an error.
 static void load_again(struct broker_folder *self, rt_err err) {
     if (!self->events || self->is_pausing) return;
     if (err != RT_ERESET && rt_log_allows(&self->service->log_limit, "broker"))
@@ -209,7 +209,8 @@ static void on_event(struct meta_client_watch *watch, const struct proto_zk_even
 
 // LOADING AND SYNCING
 
-// The listed keys are read first, so that a record is not missed before its replacement is known.
+// Marks the listed keys as stale before the known ones, so that a record is not reported as gone
+// before its replacement is known.
 static void listed_keys_mark(struct broker_folder *self) {
     struct meta_record_op *list = &self->listing;
     for (unsigned i = 0; i < MARKS_PER_TURN && list->name_count; i++, list->name_count--)
@@ -326,7 +327,8 @@ static void on_written(const struct request *request, rt_err err) {
     if (self->events) write->done(write, RT_OK);
 }
 
-// If the folder is still missing, the write that follows fails, and its sync notices that.
+// Errors are ignored: if the folder is still missing, the write that follows fails, and its sync
+// notices that.
 static void folder_create(struct broker_folder *self) {
     for (size_t size = 1; size <= self->path_size; size++) {
         if (self->path.data[size] != '/') continue;
@@ -405,7 +407,7 @@ static void on_step(struct rt_flush *flush) {
     if (has_caught_up) self->events->synced(self->context, self->ticket_done);
 }
 
-// The client does not announce a new connection, so the folder looks for one.
+// Polls for a new connection, since the metadata client does not announce one.
 static void on_check(struct rt_timer *timer) {
     struct broker_folder *self = rt_container_of(timer, struct broker_folder, check);
     self->is_pausing = false;

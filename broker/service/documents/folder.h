@@ -18,15 +18,15 @@ struct broker_folder_record {
     struct rt_bytes key, data;
     int32_t version;
     bool exists;
-    // What the key had before was an ephemeral record of an earlier metadata session of this loop.
+    // The key's previous record was an ephemeral one of an earlier metadata session of this loop.
     bool was_lost;
 };
 
 struct broker_folder_events {
-    // A record is new, has changed or is gone. The states of one key come in their order, but some
-    // may be skipped. Different keys come in any order.
+    // Called when a record is new, has changed or is gone. The states of one key come in their
+    // order, but some may be skipped. Different keys come in any order.
     void (*changed)(void *context, const struct broker_folder_record *record);
-    // The syncs up to this ticket are complete.
+    // Called when the syncs up to this ticket are complete.
     void (*synced)(void *context, uint64_t ticket);
 };
 
@@ -37,7 +37,7 @@ struct broker_folder *broker_folder_open(struct broker_service *service, struct 
 // No event follows, and no write completes. The caller does this before the service closes.
 void broker_folder_close(struct broker_folder *self);
 // Asks for every change that was committed before this call, and returns a ticket above 0. The sync
-// waits while the metadata service is away.
+// waits while the metadata service is unreachable.
 uint64_t broker_folder_sync(struct broker_folder *self);
 // Whether another broker, which could change the records, may be registered. First loop only.
 bool broker_folder_is_shared(const struct broker_folder *self);
@@ -62,12 +62,13 @@ struct broker_folder_edit {
 struct broker_folder_write {
     const struct broker_folder_edit *edits;  // borrowed until `done`, or until the folder is closed
     size_t count;
-    // RT_OK: `changed` has reported the edits. RT_EAGAIN: a record was not as expected, or the
-    // connection broke; a sync shows whether the edits were made. Other errors: they were not made.
+    // With RT_OK, `changed` has reported the edits. RT_EAGAIN means that a record was not as
+    // expected, or the connection broke; a sync shows whether the edits were made. After other
+    // errors they were not made.
     void (*done)(struct broker_folder_write *write, rt_err err);
 };
 // Makes all edits or none, with one round trip. Returns false and does nothing if the metadata
-// service is away, so that no edit is made long after its caller has given up.
+// service is unreachable, so that no edit is made long after its caller has given up.
 bool broker_folder_write_start(struct broker_folder *self, struct broker_folder_write *write);
 
 // THE NAMESPACES THAT HAVE A FOLDER
@@ -86,7 +87,8 @@ void broker_folder_list_abandon(struct broker_folder_list *list);  // not from `
 struct broker_folder_erasing {
     char *const *paths;  // borrowed; they are deleted from the last to the first, many at a time
     size_t count;        // above 0
-    // RT_ETIMEDOUT: the metadata service did not answer. RT_ECANCELED: the broker is stopping.
+    // Fails with RT_ETIMEDOUT if the metadata service did not reply, and with RT_ECANCELED if the
+    // broker is stopping.
     void (*done)(struct broker_folder_erasing *erasing, rt_err err);
 };
 void broker_folder_erase(struct broker_folder_erasing *erasing, struct broker_service *service);

@@ -82,7 +82,8 @@ static struct broker_access_request request_of(const struct broker_document_snap
                                           .question = access->question};
 }
 
-// The access cache keeps the rules of a client's only role in the snapshot's own namespace.
+// The access cache is used only if the client has a single role, and for the snapshot's own
+// namespace.
 static enum broker_verdict role_ask(const struct broker_document_snapshot *snapshot,
                                     struct rt_bytes role, bool is_only_role,
                                     struct broker_access_cache *access_cache,
@@ -177,7 +178,7 @@ void broker_access_cache_audit(const struct broker_service *service,
 
 // GRANTS
 
-// This runs for each message, so the usual role gets its NUL without an allocation.
+// This runs for each message, so a role of usual length is NUL-terminated without an allocation.
 static bool role_is_allowed(const json_t *tenant, const json_t *space, struct rt_bytes role,
                             const struct broker_access_request *request) {
     char small[SHORT_ROLE_SIZE];

@@ -26,7 +26,7 @@ struct broker_document_snapshot {
     const char *superusers;
     const json_t *records;
 };
-// RT_EINVAL: the value is no snapshot.
+// Fails with RT_EINVAL if the value is no snapshot.
 rt_err broker_document_snapshot_parse(const json_t *value,
                                       struct broker_document_snapshot *snapshot);
 
@@ -34,15 +34,16 @@ rt_err broker_document_snapshot_parse(const json_t *value,
 struct broker_role_names {
     struct rt_bytes role, list;
 };
-// Returns the `list` for such a text. A list without roles is not the same as none.
+// Converts a text of roles, which may be NULL, to `list`. A list without roles is not the same as
+// no list.
 static inline struct rt_bytes broker_role_list_bytes(const char *list) {
     return rt_bytes_of(!list ? "" : *list ? list : "\n");
 }
 // Takes the next role whose grants count out of `rest`. Returns false at the end.
 bool broker_role_names_next(struct broker_role_names *rest, struct rt_bytes *role);
 
-// What the tables say of one client, so that a message needs no search. Zeroed at first, and for
-// one client and namespace.
+// Caches what the tables say about one client in one namespace, so that a message needs no search.
+// Zeroed at first.
 struct broker_access_cache {
     struct rt_ip host;     // set by the owner, like the next two
     uint64_t password_id;  // of the stored user that has logged in; 0: another login
@@ -58,12 +59,13 @@ struct broker_access_cache {
 
 struct broker_auth;
 struct broker_identity;
-// The `password_id` of an access cache, in the process that has checked the login. No other process
-// can judge a password of that one's file.
+// Returns the `password_id` for an access cache. Call it in the process that has checked the login,
+// since no other can judge a password from that process's file.
 uint64_t broker_stored_password_id(const struct broker_auth *auth,
                                    const struct broker_identity *identity);
-// Whether the user still has the access cache's password, or that is not known. RT_EACCESS: it has
-// another. RT_ENOTFOUND: it has none, so its rules may have been removed already.
+// Succeeds if the user still has the access cache's password, or that is not known. Fails with
+// RT_EACCESS if it has another, and with RT_ENOTFOUND if it has none, so that its rules may have
+// been removed already.
 rt_err broker_access_cache_check_login(const struct broker_service *service,
                                        struct broker_access_cache *access_cache,
                                        struct rt_bytes role);
@@ -73,10 +75,12 @@ void broker_access_cache_audit(const struct broker_service *service,
                                const struct broker_access_cache *access_cache, struct rt_bytes role,
                                struct rt_bytes space, struct broker_audit_event event);
 
-// In the next functions `access_cache` may be NULL, and the tables are not asked then. RT_EACCESS:
-// refused. RT_EAGAIN: the tables are not loaded or are damaged, so nothing is known.
+// In the next functions `access_cache` may be NULL, and the tables are not consulted then. They
+// fail with RT_EACCESS if access is refused, and with RT_EAGAIN if the tables are not loaded or are
+// damaged, so that nothing is known.
 
-// By the configuration. True for everybody if authorization is off.
+// Whether the configuration makes the client a superuser. True for everybody if authorization is
+// off.
 bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot *snapshot,
                                            struct broker_role_names names);
 // Returns `err`, the result of a check, unless the client is a superuser or may be one.
@@ -84,13 +88,13 @@ rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *
                                          struct broker_role_names names,
                                          const struct broker_access_cache *access_cache,
                                          rt_err err);
-// What the rules alone say.
+// Returns the verdict of the rules alone.
 enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
                                                  struct broker_role_names names,
                                                  struct broker_access_cache *access_cache,
                                                  const struct broker_access *access);
-// What rules and grants say to a client that is no superuser. No grant holds for a system topic, or
-// in a namespace that the snapshot lacks.
+// Checks the rules and grants for a client that is no superuser. No grant holds for a system topic,
+// or in a namespace that the snapshot lacks.
 rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,
                                       struct broker_role_names names,
                                       struct broker_access_cache *access_cache,

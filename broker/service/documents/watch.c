@@ -60,8 +60,8 @@ static void value_make(struct document_follower *self) {
     rt_list_splice(&self->waiting, &self->served);
 }
 
-// If a record has changed during the read, the draft may show a state that never existed. A limit
-// keeps constant changes from holding back a revocation.
+// Discards the draft if a record has changed during the read, since it may show a state that never
+// existed. DISCARDS_MAX keeps constant changes from holding back a revocation.
 static void draft_adopt(struct document_follower *self) {
     if (self->is_stale && ++self->discards < DISCARDS_MAX) return;
     self->discards = 0;
@@ -249,7 +249,7 @@ static struct document_follower *follower_new(struct broker_service *service,
     return self;
 }
 
-// A loop follows only the few namespaces that have a port.
+// A linear search is enough, since a loop follows only the few namespaces that have a port.
 static struct document_follower *follower_shared(struct broker_service *service,
                                                  const struct broker_document_kind *kind,
                                                  struct rt_bytes space) {

@@ -12,12 +12,13 @@ struct broker_document_kind {
     // Adds the other namespaces whose grants count for the document, as keys of `spaces`.
     void (*list_spaces)(const json_t *document, struct rt_bytes space, json_t *spaces);
     // Makes the listener's value from a snapshot (snapshot.h), to which it may keep a reference.
-    // After an error the former value stays. RT_EAGAIN: it needs tables of users or rules that are
-    // not known, and is tried again when they change.
+    // After an error the former value stays. RT_EAGAIN means that it needs tables of users or rules
+    // that are not known; it is retried when they change.
     rt_err (*make)(json_t *snapshot, const struct broker_service *service, void **value,
                    struct rt_why *why);
     void (*drop)(void *value);
-    // Asked after changes of these tables. NULL: the value does not depend on them.
+    // Called after changes of the tables of users or rules. NULL if the value does not depend on
+    // them.
     bool (*is_outdated)(const void *value);
 };
 
@@ -35,7 +36,7 @@ struct broker_document_watch {
 void broker_document_watch_start(struct broker_document_watch *watch,
                                  struct broker_service *service,
                                  const struct broker_document_kind *kind, struct rt_bytes space);
-// The struct may be freed at once. Harmless if it watches nothing.
+// Ends the watch; the struct may be freed at once. Harmless if it watches nothing.
 void broker_document_watch_end(struct broker_document_watch *watch);
 
 #endif

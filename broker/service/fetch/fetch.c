@@ -1,4 +1,4 @@
-// The way of a fetch: the permission and the owner on the caller's loop, then the read on the
+// The steps of a fetch: the permission and the owner on the caller's loop, then the read on the
 // topic's loop or at another broker.
 #include "broker/service/fetch/fetch.h"
 
@@ -79,8 +79,9 @@ static void on_proved(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// A caller resets a position that is out of range. But the topic may have another owner by now, and
-// a broker that was paused does not know that yet. A write of the topic's record shows it.
+// Proves ownership, by a write of the topic's record, before reporting a position as out of range,
+// which makes the caller reset it. The topic may have another owner by now, and a broker that was
+// paused does not know that yet.
 static void on_read(struct broker_topic_read *read) {
     struct visit *visit = rt_container_of(read, struct visit, read);
     if (read->is_out_of_range && broker_service_lacks_metadata(visit->service)) {
@@ -193,7 +194,8 @@ static void run_detach(struct broker_fetch_run *run) {
 
 static void run_complete(struct broker_fetch_run *run, const struct broker_refusal *refusal) {
     struct broker_fetch *fetch = run->fetch;
-    // Without the metadata service no other owner could be found.
+    // A refusal drops the remembered owner, unless the metadata service is unreachable: then no
+    // other owner could be found.
     if (refusal && fetch->place && !broker_service_lacks_metadata(run->service))
         broker_fetch_place_fini(fetch->place);
     run_detach(run);

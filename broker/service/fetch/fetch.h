@@ -33,17 +33,17 @@ void broker_fetch_place_fini(struct broker_fetch_place *place);
 struct broker_fetch {
     struct rt_bytes topic;  // a short or full name; of a partitioned topic, that of one partition
     struct broker_fetch_range range;
-    // Needs the permission to consume; a revocation ends the fetch. It is charged for bytes_min,
-    // and on the topic's own loop also for what is read, so that the result may be smaller.
-    // Borrowed until `done`. NULL: the caller has checked the permission.
+    // The principal needs the permission to consume; a revocation ends the fetch. It is charged for
+    // bytes_min, and on the topic's own loop also for what is read, so the result may be smaller.
+    // Borrowed until `done`. NULL if the caller has checked the permission.
     struct broker_principal *principal;
     struct rt_bytes subscription;  // the name for which the permission is checked; "": any
     // The credentials that another broker is shown, borrowed until `done`. NULL: a topic of another
     // broker is refused with BROKER_REASON_NOT_READY.
     const struct broker_handle_user *user;
     struct broker_fetch_place *place;  // borrowed until `done`; may be NULL
-    // `refusal` NULL: `fetched` is the result, and may have no entries. The refusal is valid during
-    // the call, which may free the fetch or start it again.
+    // If `refusal` is NULL, `fetched` is the result, and may have no entries. The refusal is valid
+    // during the call, which may free the fetch or start it again.
     void (*done)(struct broker_fetch *fetch, const struct broker_refusal *refusal);
 
     struct broker_fetched fetched;  // the caller releases it with broker_fetched_fini()

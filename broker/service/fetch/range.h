@@ -44,7 +44,7 @@ struct broker_fetched_entry {
 struct broker_fetched {
     struct broker_fetched_entry *entries;
     size_t count, capacity, bytes;
-    // The next fetch goes on behind this position. It may lie behind the last entry, because
+    // The next fetch goes on after this position. It may lie past the last returned entry, because
     // markers and aborted messages are left out.
     struct proto_ml_position last;
     bool is_at_end;         // nothing behind `last` is readable now

@@ -69,7 +69,7 @@ static void on_unsupported(struct client_fetch_owner *owner) {
                 "earlier release of Geminga");
 }
 
-// NotAllowedError is the owner's refusal of one more connection.
+// NotAllowedError means that the owner has refused one more connection.
 static void on_failed(struct client_fetch_owner *owner, client_result result, const char *why) {
     enum broker_reason reason = BROKER_REASON_NOT_READY;
     if (result >= CLIENT_REFUSED)

@@ -87,7 +87,8 @@ static struct proto_ml_position latest_of(const struct broker_topic_read *self) 
     return compacted && broker_position_compare(compacted->last, last) > 0 ? compacted->last : last;
 }
 
-// A reader that waited at such a position would miss the entries up to it.
+// Returns whether the position lies past the end of the log. A reader that waited there would miss
+// the entries up to it.
 static bool is_behind_end(const struct broker_topic_read *self, struct proto_ml_position after) {
     const struct broker_ledger_list *spans = spans_of(self);
     if (after.entry == INT64_MAX) return true;
@@ -123,7 +124,7 @@ static void entry_pass(struct broker_topic_read *self, const struct managed_entr
     self->reader.is_full = ++self->looked_at >= BROKER_FETCH_ENTRIES_MAX;
 }
 
-// Returns false if the read cannot go on behind the entry now.
+// Returns false if the read cannot go past the entry now.
 static bool entry_examine(struct broker_topic_read *self, struct broker_subscription *view,
                           const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -196,8 +197,8 @@ static bool entries_read(struct broker_reader *reader) {
     return true;
 }
 
-// MQTT's requests keep their memory until its feed has read on. So a fetch that has waited in vain
-// may take the last part of its tenant's room, which nothing else uses.
+// Returns whether a fetch that has waited in vain may use the last of its tenant's memory, which
+// nothing else uses. MQTT's requests keep their memory until its feed has read on.
 static bool may_exceed(const struct broker_topic_read *self) {
     const struct rt_budget *budget = rt_flight_budget(self->topic->loop, self->topic->account);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
@@ -206,7 +207,7 @@ static bool may_exceed(const struct broker_topic_read *self) {
 }
 
 // The features are asked before the start is known, since they decide where the topic ends, and
-// again for the entries behind the start.
+// again for the entries after the start.
 static enum broker_reader_state read_prepare(struct broker_reader *reader) {
     struct broker_topic_read *self = read_of(reader);
     self->is_over |= reader->is_full || self->fetched.bytes >= self->range.bytes_max;

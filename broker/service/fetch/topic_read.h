@@ -14,8 +14,8 @@ struct broker_topic_read {
     // The broker reads its own state. No dispatch rate applies, and the read fails at an entry that
     // is lost or cannot be decoded.
     bool is_replay;
-    // Is charged for what the read holds, until broker_topic_read_release(). Nothing is read while
-    // it is used up. It belongs to the topic's loop. NULL: no limit.
+    // Charged for what the read holds, until broker_topic_read_release(). Nothing is read while it
+    // is used up. It belongs to the topic's loop. NULL means no limit.
     struct broker_allowance *allowance;
     // Runs once, in a later turn. The topic may be freed when it returns.
     void (*done)(struct broker_topic_read *read);

@@ -17,7 +17,7 @@
 
 enum { VERSION = 1, RANGE_SIZE = 51, RANGE_TEXT_SIZE = RANGE_SIZE / 3 * 4 };
 enum { COMPACTED = 1, UNCOMMITTED = 2, RANGE_FLAGS = 3 };
-// 2 and 16, which earlier releases may set, are ignored.
+// The flags 2 and 16, which earlier releases may set, are ignored.
 enum { AT_END = 1, OUT_OF_RANGE = 4, REFUSED = 8, SUMMARY_FLAGS = 31 };
 static_assert(BROKER_FETCH_EARLIEST == 0 && BROKER_FETCH_LATEST == 1 && BROKER_FETCH_AFTER == 2,
               "these numbers are sent");

@@ -20,7 +20,8 @@ struct broker_fetch_summary {
 
 void broker_fetch_range_encode(const struct broker_fetch_range *range, struct rt_buf *text);
 void broker_fetch_summary_encode(const struct broker_fetch_summary *summary, struct rt_buf *bytes);
-// RT_EPROTO: the input is damaged, or has a version, start or flag that this release does not know.
+// Both fail with RT_EPROTO if the input is damaged, or has a version, start or flag that this
+// release does not know.
 rt_err broker_fetch_range_decode(struct rt_bytes text, struct broker_fetch_range *range);
 rt_err broker_fetch_summary_decode(struct rt_bytes bytes, struct broker_fetch_summary *summary);
 

@@ -43,7 +43,7 @@ static void arrival_end(struct broker_machine_write *write, const struct broker_
     arrival_free(self);
 }
 
-// `former` NULL: the group has no offset for this partition.
+// `former` is NULL if the group has no offset for this partition.
 static void offset_change(struct arrival *self, struct coord_group *group,
                           struct coord_offset offset, const struct coord_offset *former) {
     enum broker_mirror_act act = self->commit.act;
@@ -148,7 +148,8 @@ static void arrival_run(struct broker_remote_request *request) {
     if (!group) return arrival_end(&self->write, NULL);  // no group can have this name
     self->key = (struct coord_topic_key){.name = self->commit.topic,
                                          .partitions_min = self->commit.partition + 1};
-    // A cache may still have the deleted topic. No topic has this id, so the cache is not believed.
+    // Sets an id that no topic has, so that the lookup bypasses a cache that may still have the
+    // deleted topic.
     if (self->commit.act == BROKER_MIRROR_RECALLS) self->key.id.bytes[0] = 1;
     self->lookup =
         (struct coord_lookup){.space = rt_arena_optional_text(&self->arena, group->space),

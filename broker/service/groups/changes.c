@@ -4,7 +4,7 @@
 
 #include "broker/service/space_end.h"
 
-// An append is divided when it has this part of the largest message.
+// An append is divided when it reaches 1/MESSAGE_PARTS of the maximum message size.
 enum { MESSAGE_PARTS = 8 };
 
 struct coord_changes {
@@ -211,8 +211,9 @@ rt_err coord_group_configs_append(struct coord_group *group, const struct broker
     return section_append(group, COORD_SECTION_CONFIGS, configs, count, write);
 }
 
-// Records that are newer than the deletion belong to the next namespace of that name. Members
-// cannot be told apart, and join again. Mirrors in other namespaces are removed like any others.
+// Removes the records from before the deletion of the namespace; newer ones belong to the next
+// namespace of that name. Members cannot be told apart, and join again. Mirrors in other namespaces
+// are removed like any others.
 void coord_group_end_former(struct coord_group *group) {
     if (group->appends || group->holds) return;
     uint64_t end_ms = broker_space_end_ms(group->groups->service, group->space);

@@ -67,7 +67,8 @@ void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms) {
     }
 }
 
-// A record takes the place of the former in its queue, so that frequent commits do not starve it.
+// A record takes its predecessor's place in the queue of unmirrored records, so that frequent
+// commits do not starve it.
 static void mirror_follow(struct coord_stored *stored, struct coord_stored *former) {
     const struct coord_group *group = stored->group;
     const int64_t offset = coord_stored_offset(stored, COORD_SECTION_OFFSETS).offset;
@@ -328,7 +329,8 @@ void coord_group_drop(struct coord_group *group) {
     coord_group_settle_later(group);
 }
 
-// Members that broadcast store nothing, and a group that is freed loses its owner.
+// Keeps a group with a recent member: members that broadcast store nothing, and a group that is
+// freed loses its owner.
 static bool has_recent_member(const struct coord_group *group) {
     return group->groups->protocol.presence_ms && group->called_ms &&
            coord_now_ms(group->groups) - group->called_ms < BROKER_OWNER_GRACE_MS;

@@ -29,7 +29,7 @@ struct coord_machine {
     struct broker_owner_sweep owners;
     uint64_t sweep_ms;                         // when its next step is due
     void (*frees)(struct coord_group *group);  // ends what its reviews have begun
-    // Up to these times the rates of refreshed mirrors and of probes are used up.
+    // The rate limits for refreshing mirrors and for probes are used up until these times.
     uint64_t refreshed_ms, probed_ms;
     struct rt_buf scratch;  // for one function
     bool is_started;
@@ -57,7 +57,8 @@ struct coord_stored {
 };
 
 // Returns when a group that sends `count` calls now may send again: after the pause, and so that
-// all groups together make 50 calls a second. `*used_ms` is one of the coordinator's two times.
+// all groups together make 50 calls a second. `*used_ms` is the coordinator's `refreshed_ms` or
+// `probed_ms`.
 static inline uint64_t coord_turn_reserve(uint64_t *used_ms, uint64_t now_ms, size_t count,
                                           uint64_t pause_ms) {
     *used_ms = (*used_ms > now_ms ? *used_ms : now_ms) + count * COORD_CALL_MS;
@@ -82,7 +83,8 @@ bool coord_group_offset(struct coord_group *group, const struct coord_offset *wa
                         struct coord_offset *found);
 
 void coord_stored_mirror_later(struct coord_stored *stored);
-// The same for the group's removals, and for its offsets that were committed at this time or later.
+// Like coord_stored_mirror_later, for the group's removals and for its offsets that were committed
+// at `since_ms` or later.
 void coord_group_mirror_later(struct coord_group *group, uint64_t since_ms);
 
 bool coord_group_has_kind_records(const struct coord_group *group);

@@ -48,7 +48,7 @@ struct coord_offset {
     uint64_t order;         // among the commits of the group
     struct rt_bytes metadata;
 
-    // Only of a pending offset.
+    // Set only for a pending offset.
     struct broker_txn_id txn;
     int64_t producer_id;
     int16_t producer_epoch;

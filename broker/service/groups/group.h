@@ -35,15 +35,17 @@ struct coord_group_kind {
     // As in broker_machine_kind, with the keys that coord_group_append() was given. The records of
     // a group that is deleted or expires arrive here with empty values, in any order.
     rt_err (*apply)(struct coord_group *group, const struct broker_record *record);
-    // The replay has ended, or the kind has claimed the group: timers may start. May be NULL.
+    // Called when the replay has ended, or the kind has claimed the group: timers may start. May be
+    // NULL.
     void (*start)(struct coord_group *group);
     // Frees `state`: the machine stops, another kind takes over, or the kind has neither records
     // nor members nor a hold. Its appends have completed. Calls must not be answered here.
     void (*close)(struct coord_group *group);
 
-    // In constant time. This and the next are not asked if the protocol has a `presence_ms`.
+    // Must run in constant time. This and `subscribes_to` are not called if the protocol has a
+    // `presence_ms`.
     struct coord_group_summary (*summarize)(const struct coord_group *group);
-    // Asked only if the group has members. True if it is not known.
+    // Called only if the group has members. Returns true if the answer is not known.
     bool (*subscribes_to)(struct coord_group *group, struct rt_bytes topic);
     // Calls `each` for the partitions of all members, which are then probed. May be NULL.
     void (*list_assigned)(const struct coord_group *group, coord_assigned_fn *each, void *context);
@@ -66,7 +68,7 @@ enum coord_section {
     COORD_SECTIONS = COORD_SECTION_KINDS + COORD_GROUP_TYPES
 };
 
-// It is freed in a later turn once it has no records, members, appends, calls or holds.
+// A group is freed in a later turn once it has no records, members, appends, calls or holds.
 struct coord_group {
     struct coord_groups *groups;
     const char *space;
@@ -96,24 +98,26 @@ struct coord_group {
 
 // Returns the key of the group's machine.
 struct rt_bytes coord_group_key(const char *space, struct rt_bytes name, struct rt_arena *arena);
-// Returns a name of a group whose coordinator has this partition, so that a call reaches that.
+// Returns a group name whose coordinator is that of `partition`, so that a call with it reaches
+// that coordinator.
 struct rt_bytes coord_group_name_at(const char *space, uint32_t partition, uint32_t partitions,
                                     struct rt_arena *arena);
 // Returns the group, which need not exist. NULL: the key is invalid.
 struct coord_group *coord_group_open(struct coord_machine *coordinator, struct rt_bytes key);
 // Whether clients know of it: it has a kind or offsets.
 bool coord_group_exists(const struct coord_group *group);
-// When it got its first offset; about 0 if release 0.3 stored that. For a kind without offsets, the
-// time of its oldest record. INT64_MAX: it has none.
+// Returns when the group got its first offset; about 0 if release 0.3 stored that. For a kind
+// without offsets, the time of its oldest record. INT64_MAX if it has none.
 int64_t coord_group_born_ms(const struct coord_group *group);
-// Whether it has records of a namespace that was deleted (service/space_end.h). No client may see
-// it until they are removed. Also true while new records would be dated before the deletion.
+// Whether the group has records of a namespace that was deleted (service/space_end.h). No client
+// may see it until they are removed. Also true while new records would be dated before the
+// deletion.
 bool coord_group_is_former(struct coord_group *group);
-// Begins to remove such a group, unless it is busy.
+// Begins to remove a group for which coord_group_is_former holds, unless it is busy.
 void coord_group_end_former(struct coord_group *group);
-// Gives the group this kind unless it has it. It has no records of another.
+// Gives the group this kind unless it has it. The group must have no records of another kind.
 void coord_group_set_kind(struct coord_group *group, const struct coord_group_kind *kind);
-// A member or committer has made a request.
+// Called when a member or committer has made a request.
 void coord_group_note_member(struct coord_group *group);
 bool coord_group_has_members(const struct coord_group *group);
 // A hold keeps the group and its kind, unless the machine stops.
@@ -124,8 +128,9 @@ void coord_group_drop(struct coord_group *group);
 // own: any bytes, also none. `write` may be NULL.
 rt_err coord_group_append(struct coord_group *group, const struct broker_record *records,
                           size_t count, struct broker_machine_write *write);
-// The same, but the records are of another kind, and replace all those of the group's kind. That is
-// closed when they are applied, and must neither append until then nor own `write`.
+// Like coord_group_append, but the records are of another kind, and replace all those of the
+// group's kind. The old kind is closed when they are applied, and must neither append until then
+// nor own `write`.
 rt_err coord_group_convert(struct coord_group *group, unsigned type,
                            const struct broker_record *records, size_t count,
                            struct broker_machine_write *write);
@@ -140,7 +145,7 @@ void coord_group_set_memory(struct coord_group *group, size_t bytes);
 
 // CONFIGS. They may be set before the group exists, and outlast it.
 
-// Empty: it is not set. Valid during this turn.
+// Returns a config, valid during this turn, or empty bytes if it is not set.
 struct rt_bytes coord_group_config(const struct coord_group *group, const char *name);
 // As coord_group_append(), with names as keys. An empty value removes the config.
 rt_err coord_group_configs_append(struct coord_group *group, const struct broker_record *configs,

@@ -18,7 +18,8 @@ struct coord_mirroring {
     bool hurries;
 };
 
-// One move. Its record may be replaced meanwhile, and its group may go, so it has copies.
+// One move of a mirror. It has copies of its inputs, since its record may be replaced and its group
+// freed meanwhile.
 struct sending {
     struct coord_mirroring *mirroring;
     struct rt_list link;
@@ -39,8 +40,8 @@ static void sending_free(struct sending *sending) {
     rt_free(sending);
 }
 
-// A newer removal with the same name may be on its way to the log, and must not be deleted. The
-// group's review sends a record again that stays.
+// Deletes the record of a removal, unless a newer one with the same name may be on its way to the
+// log. The group's review resends a record that stays.
 static void removal_forget(const struct coord_stored *removal) {
     struct coord_group *group = removal->group;
     if (group->removals) return;

@@ -6,7 +6,7 @@
 #include "broker/service/groups/coordinator.h"
 
 void coord_mirroring_start(struct coord_machine *coordinator);
-// The next round begins soon, because a move is waited for.
+// Begins the next round soon, because a move is awaited.
 void coord_mirroring_hurry(struct coord_machine *coordinator);
 void coord_mirroring_stop(struct coord_machine *coordinator);  // also without a start
 

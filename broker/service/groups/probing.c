@@ -130,7 +130,8 @@ static void all_partitions_add(struct coord_probing *self) {
     }
 }
 
-// A round reserves the turn of the next. The first has none, so it is left out if others wait.
+// Each round reserves the time slot of the next. The first round has no slot, so it is left out if
+// other groups wait.
 static void on_topics(struct coord_lookup *lookup) {
     struct coord_probing *self = rt_container_of(lookup, struct coord_probing, lookup);
     struct coord_group *group = self->group;
@@ -173,7 +174,8 @@ static void round_start(struct coord_probing *self) {
 
 // THE TARGETS
 
-// Returns its index. The partitions of a member come topic by topic.
+// Returns the index of the topic's key, and adds the key unless it is the last one. The partitions
+// of a member come topic by topic.
 static uint32_t key_need(struct coord_probing *self, struct rt_bytes topic) {
     const uint32_t count = key_count(self);
     if (count && rt_bytes_equal(keys_of(self)[count - 1].name, topic)) return count - 1;
@@ -235,7 +237,8 @@ static struct rt_bytes target_key(const struct coord_probing *self, size_t index
     return rt_buf_bytes(key);
 }
 
-// A stall goes on while the same client has the partition.
+// Carries stalls over from the former round: a stall goes on while the same client has the
+// partition.
 static void stalls_carry(struct coord_probing *self, const struct coord_probing *former) {
     json_t *indexes = json_object();
     for (size_t i = 0; i < target_count(former); i++) {

@@ -10,7 +10,7 @@
 
 // Begins a round of probes if one is due. Returns the number of partitions that it has looked at.
 size_t coord_probing_review(struct coord_group *group, uint64_t now_ms);
-// Whether its last member has hung before a commit, and records wait.
+// Whether the group's last member has hung before a commit, and records wait.
 bool coord_group_is_abandoned(const struct coord_group *group);
 void coord_probing_end(struct coord_group *group);
 

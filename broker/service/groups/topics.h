@@ -11,14 +11,15 @@
 
 struct coord_groups;
 
-// A topic that is deleted and created again gets another. It is stored.
+// The id of a topic, which changes if the topic is deleted and created again. It is stored.
 struct coord_topic_id {
     uint8_t bytes[16];
 };
 
 struct coord_topic_key {
     struct rt_bytes name;  // as in struct coord_offset
-    // A cache is not believed if it has fewer partitions, or another id than one that is not zero.
+    // A cached topic is not trusted if it has fewer partitions than `partitions_min`, or if `id` is
+    // not zero and differs.
     struct coord_topic_id id;
     uint32_t partitions_min;
 };
@@ -46,7 +47,7 @@ struct coord_lookup {
     struct coord_groups *groups;  // NULL: it is not under way
 };
 void coord_lookup_start(struct coord_groups *groups, struct coord_lookup *lookup);
-// For the protocol: once, in a later turn than the start.
+// Called by the protocol, once, in a later turn than the start.
 void coord_lookup_end(struct coord_lookup *lookup);
 // `done` is not called. Harmless if the lookup is not under way.
 void coord_lookup_abandon(struct coord_lookup *lookup);

@@ -21,7 +21,8 @@ static void changes_try(struct coord_changes *changes) {
     if (changes) RT_IGNORE(coord_changes_store(changes, NULL));
 }
 
-// EMPTINESS. Its time is stored, so that moves of the coordinator do not put off the expiry.
+// EMPTINESS. The time when a group became empty is stored, so that moves of the coordinator do not
+// postpone the expiry.
 
 static bool emptiness_is_wrong(const struct coord_group *group) {
     if (coord_group_has_members(group)) return group->records[COORD_SECTION_EMPTINESS] != NULL;
@@ -133,10 +134,11 @@ static void group_expire(struct coord_group *group) {
 
 // REVIEWS
 
-// A partition that has moved has no metrics until it is loaded, and a group without members does
-// not load it. Sending its offsets again does. The rate is low, so that commits need not wait.
+// Resends the offsets of a group without members, which loads their partitions: one that has moved
+// has no metrics until then. The rate is low, so that commits need not wait.
 static void mirrors_refresh(struct coord_group *group, uint64_t now_ms) {
-    // A group keeps its turn, or one whose members come and go would take ever later ones.
+    // A group keeps its reserved time, or one whose members come and go would reserve ever later
+    // ones.
     if (now_ms < group->refresh_ms) return;
     if (coord_group_has_members(group)) {
         group->refresh_ms = 0;

@@ -1,4 +1,4 @@
-// A direct writer (writer.h) is one relay, without the client that would send entries again.
+// A direct writer (writer.h) is a single relay, without the client that would resend entries.
 // Private to broker/service/handles.
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_DIRECT_WRITER_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_DIRECT_WRITER_H

@@ -21,8 +21,8 @@ struct broker_handle_user {
     const char *proxy;               // the role of a proxy that acts for `role`; NULL: none
     struct broker_role_lists lists;  // the roles in the tokens of the two
     uint64_t expires_s;              // wall clock; 0: never
-    // The credentials that proved the role: "token" or "basic", and their text. Other brokers are
-    // shown these. Without them a role can use only the topics of this broker.
+    // The credentials that proved the role: "token" or "basic", and their text. They are presented
+    // to other brokers. Without them a role can use only the topics of this broker.
     const char *auth_method, *auth_data;
     // The caller has checked the permission, and the handle does not. Topics of this broker only.
     bool is_permitted;

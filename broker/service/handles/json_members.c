@@ -6,10 +6,11 @@
 #include "runtime/text/base64.h"
 #include "runtime/text/time_text.h"
 
-// Pulsar's clients keep a message in its cluster by naming this one, which does not exist.
+// Pulsar's clients keep a message from being replicated by naming this cluster, which does not
+// exist.
 #define NO_CLUSTER RT_BYTES_LITERAL("__local__")
 
-// Returns NULL for a member that is null, too.
+// Returns the member, or NULL if it is missing or JSON null.
 static json_t *member_of(const json_t *object, const char *name) {
     json_t *value = json_object_get(object, name);
     return json_is_null(value) ? NULL : value;

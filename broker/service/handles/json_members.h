@@ -8,14 +8,15 @@
 
 // Returns a copy of a string. Any other value stands for its JSON, and null for an empty text.
 struct rt_bytes broker_member_text(const json_t *value, struct rt_arena *arena);
-// Returns a whole number, which may be in quotes or have a fraction. 0: it is none.
+// Returns a whole number, which may be in quotes or have a fraction. Returns 0 if the member is no
+// number.
 int64_t broker_member_number(const json_t *object, const char *name);
-// RT_EPROTO: the member is there, and is no number.
+// Fails with RT_EPROTO if the member is present and is no number.
 rt_err broker_member_number_check(const json_t *object, const char *name, struct rt_why *why);
 
 // Reads `key`, `keyIsBase64`, `nullValue`, `properties`, `eventTime`, `replicationClusters` and
-// `disableReplication`, and checks the two delays. The message borrows from the arena only.
-// RT_EPROTO: a member has the wrong type. RT_EINVAL: its value is invalid.
+// `disableReplication`, and checks the two delays. The message borrows from the arena only. Fails
+// with RT_EPROTO if a member has the wrong type, and with RT_EINVAL if its value is invalid.
 rt_err broker_members_read(const json_t *object, struct rt_arena *arena,
                            struct broker_message *message, struct rt_why *why);
 

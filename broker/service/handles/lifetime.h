@@ -6,7 +6,7 @@
 
 // Embedded in a handle, which sets the two callbacks.
 struct broker_handle_lifetime {
-    // The handle got no client. It reports this to its owner.
+    // Called if the handle got no client. The handle reports this to its owner.
     void (*refused)(struct broker_handle_lifetime *lifetime,
                     const struct broker_handle_result *result);
     void (*destroy)(struct broker_handle_lifetime *lifetime);
@@ -18,7 +18,8 @@ struct broker_handle_lifetime {
     struct rt_task released, *closed;
 };
 
-// Returns the client on which the handle opens its producer or consumer. NULL: `refused` follows.
+// Returns the client on which the handle opens its producer or consumer. If it returns NULL,
+// `refused` follows.
 struct client *broker_handle_begin(struct broker_handle_lifetime *lifetime,
                                    struct broker_service *service,
                                    const struct broker_handle_user *user);

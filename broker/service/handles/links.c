@@ -43,8 +43,8 @@ struct broker_links {
 
 // THE TABLE
 
-// Only handles that wait for an answer to their closing are left. A broker that hangs must not hold
-// up the end of this one.
+// Disconnects all links. Only handles that wait for a reply to their closing are left, and a broker
+// that hangs must not delay this broker's stop.
 static void on_service_close(struct broker_service_hook *hook) {
     struct broker_links *links = rt_container_of(hook, struct broker_links, hook);
     struct broker_link *link, *next;
@@ -98,7 +98,8 @@ static void key_print(const struct broker_handle_user *user, bool is_remote, str
 
 // LINKS
 
-// After the disconnection all producers and consumers look their topics up, which is refused.
+// Disconnects a link whose credentials have expired. All its producers and consumers then look
+// their topics up, which is refused.
 static void expiry_check(struct rt_timer *timer) {
     struct broker_link *link = rt_container_of(timer, struct broker_link, expiry);
     uint64_t now_s = rt_machine_wall_ns(rt_loop_machine(timer->loop)) / RT_NS_PER_S;
@@ -123,7 +124,7 @@ static void on_client_closed(struct rt_task *task) {
     broker_local_close(link->local, task);
 }
 
-// A user's link shows neither the credentials nor the certificate of this broker.
+// A user's link presents neither the credentials nor the certificate of this broker.
 static rt_err access_read(struct broker_link *link, const struct broker_handle_user *user,
                           struct rt_why *why) {
     const struct broker_service *service = link->links->service;

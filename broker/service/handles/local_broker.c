@@ -7,7 +7,7 @@
 #include "broker/types/pulsar_codes.h"
 
 // COMMANDS OF THE CLIENT. Those for a producer or consumer that the topic has closed are dropped,
-// because the client was told so and starts again.
+// because the client was notified and starts again.
 
 static void entry_publish(struct broker_local *local, const struct proto_pulsar_send *send,
                           struct rt_slice entry) {
@@ -30,7 +30,8 @@ static void order_send(struct broker_local *local, uint64_t consumer,
     rt_free(converted);
 }
 
-// Handles have no transactions, so an acknowledgement with a request id is one to be stored.
+// Handles have no transactions, so a request id in an acknowledgement means that it is to be
+// stored.
 static void ack_send(struct broker_local *local, const struct proto_pulsar_ack *ack) {
     struct broker_relay_order order = {
         .kind = RELAY_ACK, .number = ack->request_id, .id_count = ack->message_id_count};
@@ -109,8 +110,8 @@ static void on_disconnected(struct client_local *interface) {
 
 // OPENING AND CLOSING
 
-// Without credentials other brokers would take the user for the anonymous role, and with those of a
-// proxy's client they would not check the proxy.
+// Returns whether the user can reach other brokers. Without credentials they would take it for the
+// anonymous role, and with those of a proxy's client they would not check the proxy.
 static bool reaches_others(const struct broker_service *service,
                            const struct broker_handle_user *user) {
     const char *anonymous = service->config->anonymous_role;

@@ -1,7 +1,7 @@
 // This broker as the client of a link sees it (client/local.h). Lookups become queries of
-// service/resolve, and producers and consumers become relays. Nothing is encoded. So the one
-// implementation of batching, sending again and following a topic, which is that of client/, serves
-// topics of this broker and of others. Private to broker/service/handles.
+// service/resolve, and producers and consumers become relays. Nothing is encoded. So the code in
+// client/ for batching, resending and following a topic serves topics of this broker and of others.
+// Private to broker/service/handles.
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_LOCAL_BROKER_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_LOCAL_BROKER_H
 
@@ -13,9 +13,9 @@ struct broker_local *broker_local_new(struct broker_service *service,
 struct client_local *broker_local_interface(struct broker_local *local);
 // `url` is the service URL of the client, and is copied.
 void broker_local_connect(struct broker_local *local, struct client *client, const char *url);
-// The client is about to close, and gets no more commands.
+// Called when the client is about to close. It gets no more commands.
 void broker_local_disconnect(struct broker_local *local);
-// The client has closed. `closed` is posted when all relays are released.
+// Called when the client has closed. `closed` is posted when all relays are released.
 void broker_local_close(struct broker_local *local, struct rt_task *closed);
 
 #endif

@@ -18,7 +18,8 @@ void broker_local_member_detach(struct broker_local_member *member) {
 
 // CLOSING
 
-// `destination`: the broker that has the topic now; empty: the client looks it up.
+// `destination` is the broker that has the topic now. If it is empty, the client looks the topic
+// up.
 static void close_send(struct broker_local_member *member, struct service_destination destination) {
     const struct proto_pulsar_command
         producer = {.type = PROTO_PULSAR_CLOSE_PRODUCER,
@@ -152,7 +153,7 @@ static void on_activated(const struct broker_local_member *member, bool is_activ
     broker_local_send(member->local, &command);
 }
 
-// The client takes this answer for a request to unsubscribe, too.
+// The client also accepts an ACK_RESPONSE as the reply to a request to unsubscribe.
 static void on_answered(struct broker_local_member *member,
                         const struct broker_relay_event *event) {
     const struct proto_pulsar_command stored = {
@@ -160,7 +161,7 @@ static void on_answered(struct broker_local_member *member,
         .ack_response = {.request_id = event->request, .message = RT_BYTES_LITERAL("stored")}};
     if (!event->refusal.why) return broker_local_send(member->local, &stored);
     broker_local_send_error(member->local, event->request, &event->refusal);
-    // The deletion has failed after it had closed the consumer.
+    // The deletion of the subscription has failed after it had closed the consumer.
     if (member->relay && member->is_unsubscribed && event->request == member->unsubscribe_request)
         close_send(member, (struct service_destination){0});
 }

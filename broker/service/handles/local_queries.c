@@ -93,7 +93,7 @@ static void query_run(struct query *query) {
         broker_resolve_partitions(query->local->service, &query->name, &query->partitions);
 }
 
-// The words are those of Pulsar's listener.
+// The error texts are those of Pulsar's listener.
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct query *query = rt_container_of(permission, struct query, permission);
     if (!err) return query_run(query);

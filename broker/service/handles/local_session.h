@@ -47,7 +47,7 @@ void broker_local_send(struct broker_local *local, const struct proto_pulsar_com
 void broker_local_send_error(struct broker_local *local, uint64_t request,
                              const struct broker_refusal *refusal);
 void broker_local_send_success(struct broker_local *local, uint64_t request);
-// The same in a later turn. `refusal` is static; NULL: success.
+// Replies to a request in a later turn. `refusal` is static, or NULL for success.
 void broker_local_answer_later(struct broker_local *local, uint64_t request,
                                const struct broker_refusal *refusal);
 

@@ -52,9 +52,9 @@ struct broker_message {
     bool is_too_large, is_damaged;
 };
 
-// This property has the key for a protocol that has no other place for it.
+// The property that carries the message key in a protocol that has no other place for it.
 #define BROKER_KEY_PROPERTY "pulsar.key"
-// This ends the name of a property whose value is in Base64, because it could not pass as text.
+// The suffix of a property's name whose value is in Base64, because it could not pass as text.
 #define BROKER_BASE64_SUFFIX ".base64"
 
 // Returns the key, which is empty if there is none. A key in Base64 is decoded into `decoded`.
@@ -67,7 +67,8 @@ struct broker_entry_header {
     struct rt_bytes producer_name;
     struct rt_bytes schema_version;  // empty: none
     uint64_t publish_time_ms;
-    // The sequence id of a first message without one. Later ones count on from the one before.
+    // The sequence id of the first message, unless it has its own. Later messages count on from the
+    // one before.
     uint64_t sequence_id;
     enum rt_codec compression;
     // For a direct writer (writer.h), and a single message: deduplication does not count the entry
@@ -92,17 +93,18 @@ struct broker_entry_decoder *broker_entry_decoder_new(struct rt_slab_pool *pool,
 void broker_entry_decoder_free(struct broker_entry_decoder *decoder);
 // From now on broker_entry_decode() returns RT_EAGAIN for a chunk, and does not keep it.
 void broker_entry_decoder_refuse_chunks(struct broker_entry_decoder *decoder);
-// Finds the first chunk of the oldest message that is not complete. Returns false without one.
+// Finds the first chunk of the oldest incomplete message. Returns false if there is none.
 bool broker_entry_decoder_oldest_chunk(const struct broker_entry_decoder *decoder,
                                        struct broker_message_id *id);
 void broker_entry_decoder_drop_oldest(struct broker_entry_decoder *decoder);  // there must be one
 // Begins the next entry of a topic, and keeps a reference to it. `id` has its position and
-// partition. RT_ECORRUPT, RT_EPROTO: it is damaged. RT_ETOOBIG: it is above the limit.
-// RT_EUNSUPPORTED: it is encrypted. After an error the entry has no messages.
+// partition. Fails with RT_ECORRUPT or RT_EPROTO if it is damaged, RT_ETOOBIG if it is above the
+// limit, and RT_EUNSUPPORTED if it is encrypted. After an error the entry has no messages.
 rt_err broker_entry_decode(struct broker_entry_decoder *decoder, struct rt_slice entry,
                            const struct broker_message_id *id);
 // Returns the next message of the entry, valid until the next call, or NULL at its end. A chunk has
-// a message only if it is the last one. `err` is set as above if the rest of a batch is unreadable.
+// a message only if it is the last one. If the rest of a batch is unreadable, `err` is set as by
+// broker_entry_decode.
 const struct broker_message *broker_entry_next_message(struct broker_entry_decoder *decoder,
                                                        rt_err *err);
 

@@ -99,7 +99,8 @@ void broker_relay_release(struct broker_relay *relay) {
 
 // THE NEAR END
 
-// Any loop refuses an invalid name.
+// Returns the service on the topic's loop. For an invalid name it returns `near`, since any loop
+// can refuse that.
 static struct broker_service *far_service_of(struct broker_service *near, struct rt_bytes topic) {
     struct rt_buf full = {0};
     struct broker_name name;

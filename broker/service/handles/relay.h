@@ -33,7 +33,8 @@ enum broker_relay_event_kind {
 // The result of a publish. The results come in the order of the publishes.
 struct broker_relay_receipt {
     uint64_t sequence, highest;  // as the user has given them
-    // As in service_receipt. RT_ECLOSED with `is_unsent`: the topic has not got the entry.
+    // As in service_receipt. RT_ECLOSED with `is_unsent` means that the topic has not got the
+    // entry.
     rt_err err;
     bool is_unsent;
     struct proto_ml_position position;
@@ -60,7 +61,7 @@ struct broker_relay_last {
 // An event is valid during the callback.
 struct broker_relay_event {
     enum broker_relay_event_kind kind;
-    // Of REFUSED, and of a PUBLISHED or ANSWERED that was refused. Otherwise `why` is NULL.
+    // Set for REFUSED, and for a PUBLISHED or ANSWERED that was refused. Otherwise `why` is NULL.
     struct broker_refusal refusal;
     union {
         struct service_producer_info producer;  // READY of a producer
@@ -130,7 +131,7 @@ struct broker_relay_kind {
     void (*detach)(struct broker_relay *relay);
 };
 
-// The first member of each kind, whose memory it frees.
+// The first member of each kind's struct. The relay frees the memory of the whole struct.
 struct broker_relay {
     // These do not change after the start, so both loops read them.
     const struct broker_relay_kind *kind;

@@ -15,7 +15,7 @@ struct relay_consumer {
     unsigned refs;  // of the consumer, and of each request under way
 };
 
-// An order on its way to the far end, with its ids and their words behind it.
+// An order on its way to the far end. Its ids and their words follow it in memory.
 struct posted_order {
     struct rt_task task;
     struct service_last_message last;  // all orders use its `request`
@@ -111,7 +111,7 @@ static rt_err acks_apply(struct service_consumer *consumer,
     return err;
 }
 
-// Returns a refusal without `why` if the request is under way.
+// Starts the order's request. Returns a refusal without `why` if it is under way.
 static struct broker_refusal request_start(struct posted_order *posted, bool is_ready) {
     struct relay_consumer *self = posted->consumer;
     if (!is_ready)

@@ -1,5 +1,5 @@
 // The relay of a producer. The far end holds entries back while the topic is above a publish rate
-// or has a window of them under way, as a connection is not read then.
+// or has a full window of entries under way, in the same cases in which a connection is not read.
 #include <assert.h>
 
 #include "broker/service/handles/relay.h"
@@ -7,7 +7,7 @@
 
 enum { WINDOW_BYTES = 8 << 20 };
 
-// Goes to the far end as a task, and comes back as its event.
+// A publish goes to the far end as a task, and comes back as its event.
 struct publish {
     struct broker_relay_event event;  // first: it is freed as an event
     struct rt_list link;
@@ -132,7 +132,8 @@ static void on_closed(void *context, const struct service_closure *closure) {
     publishes_advance(self);
 }
 
-// Publishes that were refused at once do not stay at the front, so the first one has this result.
+// The result belongs to the first publish under way, since those that were refused at once do not
+// stay at the front.
 static void on_published(void *context, const struct service_receipt *receipt) {
     struct relay_producer *self = context;
     struct publish *publish = publish_first(&self->under_way);

@@ -69,7 +69,7 @@ static void subscriber_free(struct broker_handle_lifetime *lifetime) {
     rt_free(self);
 }
 
-// That of the pattern or the first topic, whose name may be short or invalid.
+// Returns the tenant of the pattern or the first topic, whose name may be short or invalid.
 static struct rt_bytes tenant_of(const struct broker_subscriber_options *options) {
     const char *name = options->pattern       ? options->pattern
                        : options->topic_count ? options->topics[0]

@@ -17,10 +17,11 @@ struct broker_subscriber_owner {
     // Called once. After a failure the subscriber must still be closed.
     void (*opened)(struct broker_subscriber_owner *owner,
                    const struct broker_handle_result *result);
-    // There are messages to pop. Called again only after broker_subscriber_pop() returned NULL.
+    // Called when there are messages to pop. Called again only after broker_subscriber_pop()
+    // returned NULL.
     void (*arrived)(struct broker_subscriber_owner *owner);
-    // Called at most once: it was open, and no more messages will arrive. It must still be closed.
-    // May be NULL.
+    // Called at most once, when the subscriber was open and no more messages will arrive. It must
+    // still be closed. May be NULL.
     void (*ended)(struct broker_subscriber_owner *owner, const struct broker_handle_result *result);
     // Failover: whether it is the active consumer of a topic. May be NULL.
     void (*activated)(struct broker_subscriber_owner *owner, const char *topic, bool is_active);
@@ -41,7 +42,8 @@ struct broker_subscriber_options {
     // Instead of topics: tenant/namespace/regex, checked every minute. It matches persistent
     // topics, or with non-persistent:// before it the others.
     const char *pattern;
-    // NULL: a reader, which acknowledges nothing, and goes on behind its last message after a move.
+    // NULL makes a reader, which acknowledges nothing, and continues after its last message when
+    // the topic moves.
     const char *subscription;
     bool is_non_durable;  // the subscription is deleted with its last consumer
     enum broker_subscription_type type;
@@ -59,8 +61,8 @@ struct broker_subscriber_options {
     size_t *all_held_bytes;       // broker_subscriber_held_bytes() is added here; may be NULL
     uint64_t ack_delay_ms;        // [100] acknowledgements without a call are gathered that long
     uint64_t give_back_delay_ms;  // [60000] of broker_subscriber_give_back_later()
-    // Shared and Key_Shared: a message that was redelivered this often and is given back later goes
-    // to the dead letter topic [0: never].
+    // Shared and Key_Shared: a message that was redelivered this often and is then given back for
+    // later delivery goes to the dead letter topic [0: never].
     uint32_t redeliveries_max;
     const char *dead_letter_topic;  // [TOPIC-SUBSCRIPTION-DLQ] required for several topics
     // Acknowledges single messages of a batch at the topic [only the whole batch].
@@ -77,8 +79,8 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
 // Sends gathered acknowledgements and leaves. Calls without a result complete with
 // BROKER_HANDLE_CLOSED, during this call. `closed`, or NULL, is posted when it is freed.
 void broker_subscriber_close(struct broker_subscriber *subscriber, struct rt_task *closed);
-// The same if the listener's client is gone without a goodbye, as after a crash. Subscriptions with
-// retries then look for a message that kills its consumers.
+// Like broker_subscriber_close, for a client that is gone without closing, as after a crash.
+// Subscriptions with retries then look for a message that kills its consumers.
 void broker_subscriber_close_lost(struct broker_subscriber *subscriber, struct rt_task *closed);
 
 // Returns the next message, valid until the next call for this subscriber, or NULL.
@@ -98,7 +100,8 @@ void broker_subscriber_give_back(struct broker_subscriber *subscriber,
                                  const struct broker_message_id *id);
 void broker_subscriber_give_back_later(struct broker_subscriber *subscriber,
                                        const struct broker_message_id *id);
-// For a subscriber that serves several clients: one has died with this message and others.
+// Gives a message back for a subscriber that serves several clients, one of which has died holding
+// this message and others.
 void broker_subscriber_give_back_lost(struct broker_subscriber *subscriber,
                                       const struct broker_message_id *id);
 // Shared only, once it is open. While it is paused, the topics get no credits, and entries that

@@ -16,15 +16,16 @@ struct broker_writer;
 struct broker_writer_owner {
     // Called once. After a failure the writer must still be closed.
     void (*opened)(struct broker_writer_owner *owner, const struct broker_handle_result *result);
-    // There is room again after BROKER_HANDLE_FULL. May be NULL.
+    // Called when the writer has capacity again after BROKER_HANDLE_FULL. May be NULL.
     void (*has_room)(struct broker_writer_owner *owner);
     // Called at most once: the writer was open, and its topic or one of the partitions takes no
     // more messages from it. It must still be closed. May be NULL.
     void (*ended)(struct broker_writer_owner *owner, const struct broker_handle_result *result);
-    // Of a direct writer: the topic is above a publish rate, and the owner should pause for this
+    // Direct writers only: the topic is above a publish rate, and the owner should pause for this
     // time. Other writers hold their messages back themselves. May be NULL.
     void (*throttled)(struct broker_writer_owner *owner, uint64_t wait_ns);
-    // Not of a direct writer: an attempt has failed, and the writer repeats it. May be NULL.
+    // Called when an attempt has failed, and the writer retries. Never for a direct writer. May be
+    // NULL.
     void (*interrupted)(struct broker_writer_owner *owner, const char *why);
 };
 
@@ -54,11 +55,12 @@ struct broker_writer_options {
     size_t properties_count;
     // Results have the message index also if the topic is on another broker of this release.
     bool needs_index;
-    // Instead: the topic exists, and gets offsets as for Kafka's clients. The index of a result is
-    // the message's offset. It has none if the owner is a broker of Apache Pulsar.
+    // An alternative to `needs_index`: the topic exists, and gets offsets as for Kafka's clients.
+    // The index of a result is the message's offset. It has none if the owner is a broker of Apache
+    // Pulsar.
     bool needs_offsets;
-    // `topic` is a partition, or has none, as with needs_offsets. So the writer of a loaded topic
-    // also opens while the metadata service is away.
+    // `topic` is a partition, or is not partitioned, as with needs_offsets. So the writer of a
+    // loaded topic opens even while the metadata service is unreachable.
     bool has_no_partitions;
     bool expects_topic;  // with has_no_partitions: a missing topic is not created
     bool ends_at_quota;  // a backlog quota with producer_request_hold ends it [it waits]
@@ -74,8 +76,8 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
                                          const struct broker_handle_user *user,
                                          const struct broker_writer_options *options,
                                          struct broker_writer_owner *owner);
-// Messages without a result complete with BROKER_HANDLE_CLOSED, during this call.
-// `closed` is posted when the writer is freed; it may be NULL unless that is direct.
+// Messages without a result complete with BROKER_HANDLE_CLOSED, during this call. `closed` is
+// posted when the writer is freed; it may be NULL unless the writer is direct.
 void broker_writer_close(struct broker_writer *writer, struct rt_task *closed);
 
 // Valid during the callback.
@@ -99,19 +101,20 @@ struct broker_write {
     struct client_send send;
 };
 
-// The message is borrowed for the call. BROKER_HANDLE_OK: it is accepted, and `done` will run. With
-// any other status it is not accepted, and `done` will not run.
+// The message is borrowed for the call. With BROKER_HANDLE_OK it is accepted, and `done` will run.
+// With any other status it is not accepted, and `done` will not run.
 enum broker_handle_status broker_writer_publish(struct broker_writer *writer,
                                                 const struct broker_message *message,
                                                 struct broker_write *write,
                                                 broker_write_done_fn *done);
-// The same for messages that become one entry. Several have no deliver_at_ms, replicate_to or
-// sequence id. The result describes the first.
+// Like broker_writer_publish, for messages that become one entry. If there are several, they have
+// no deliver_at_ms, replicate_to or sequence id. The result describes the first.
 enum broker_handle_status broker_writer_publish_batch(struct broker_writer *writer,
                                                       const struct broker_message *messages,
                                                       size_t count, struct broker_write *write,
                                                       broker_write_done_fn *done);
-// The same for a direct writer, with an entry of broker_entry_encode(), which is kept by reference.
+// Like broker_writer_publish, for a direct writer and an entry of broker_entry_encode(), which is
+// kept by reference.
 enum broker_handle_status broker_writer_publish_entry(struct broker_writer *writer,
                                                       struct rt_slice entry,
                                                       struct broker_write *write,

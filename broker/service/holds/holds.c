@@ -1,5 +1,5 @@
-// A report on the loop of its partition. It creates or deletes one subscription at a time, and
-// looks at the topic afresh after each.
+// Handles a report on the loop of its partition. It creates or deletes one subscription at a time,
+// and examines the topic again after each.
 #include "broker/service/holds/holds.h"
 
 #include <stdlib.h>
@@ -106,7 +106,7 @@ static struct broker_subscription *unlisted_find(const struct visit *visit) {
     return at;
 }
 
-// Returns false if all listed dependents exist.
+// Starts to create a listed dependent that is missing. Returns false if all exist.
 static bool missing_create(struct visit *visit, uint64_t held_from) {
     struct rt_buf name = {0};
     bool is_missing = false;
@@ -192,7 +192,8 @@ static void visit_step(struct visit *visit) {
     hold->is_over &= report->is_leaving && !report->delays_end;
     if (!hold->is_over && missing_create(visit, broker_subscription_acks(own)->done)) return;
     hold_move(visit, own, hold);
-    // Holders forget their positions once the deletion has begun, and a crash may undo that.
+    // Stores the cursor before the deletion: holders forget their positions once it has begun, and
+    // a crash may undo it.
     if (hold->is_over && !visit->has_flushed)
         return managed_cursor_flush(own->cursor, &visit->flush, on_flushed);
     struct broker_subscription *spare =

@@ -28,8 +28,8 @@ struct broker_hold_report {
     // dependents have passed the entries of that moment. Such a report creates no hold.
     bool is_leaving;
     bool delays_end;  // a holder that is leaving does not count as such yet
-    // A missing hold is created only with the partition's present ticket, which an answer has
-    // given. Each leaving report ends that ticket, so a late report brings no hold back.
+    // A missing hold is created only with the partition's current ticket, which a reply has given.
+    // Each leaving report invalidates that ticket, so a late report brings no hold back.
     uint64_t ticket;
     // At most one holder lists dependents, by ascending number. Unlisted ones whose number is below
     // `dependent_limit` are deleted, so a late report deletes no newer one.
@@ -44,7 +44,8 @@ struct broker_hold_answer {
     // of the partition.
     bool is_next_silent;
     struct proto_ml_position position;  // the hold keeps all entries behind this one
-    // Not 0: the hold is missing, and the report would have created it at `position` with this.
+    // If not 0, the hold is missing, and a report with this ticket would have created it at
+    // `position`.
     uint64_t ticket;
 };
 

@@ -5,12 +5,12 @@
 #include "broker/auth/origins_wait.h"
 #include "broker/service/identity.h"
 
-// Like broker_permission_also_allows. RT_EACCESS: it is refused. Other errors: users or rules are
-// not known, and the client may try again.
+// Like broker_permission_also_allows, but fails with RT_EACCESS if the access is refused. After
+// other errors users or rules are not known, and the client may try again.
 rt_err broker_permission_decide_further(const struct broker_permission *permission,
                                         const struct broker_principal *principal,
                                         const struct broker_access *access);
-// See broker/auth/copies.h. It holds until broker_rules_generation changes.
+// See broker/auth/copies.h. The result holds until broker_rules_generation changes.
 bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
                               struct rt_bytes target);
 // For AMQP's dead letters; see broker_origin_note. True holds until the generation changes. After

@@ -20,7 +20,7 @@
 enum { REST_NS_PER_GRANT = 2000, REST_NS_MAX = 500 * 1000 * 1000 };
 enum { PERMITS_MAX = 1000, SWEEP_DELAY_MS = 200 };  // for the sources of shadows, in one sweep
 
-// Ends when it has no grants after a read, or with the service.
+// A watch ends when it has no grants after a read, or with the service.
 struct broker_grant_watch {
     struct broker_service *service;
     struct broker_service_hook hook;
@@ -116,8 +116,8 @@ static void on_source_checked(struct broker_permission *permission, rt_err err) 
     sweep_ask(service->rule_changes, SWEEP_DELAY_MS);
 }
 
-// Only a permit finds out whether the topic is a shadow of a denied one. Returns whether one has
-// started.
+// Starts a permission check if one is needed, since only that finds out whether the topic is a
+// shadow of a denied one. Returns whether it has started one.
 static bool source_check(struct broker_grant_entry *entry) {
     struct broker_name name;
     const struct broker_tables *tables = broker_auth_tables(entry->principal->service->auth);
@@ -198,7 +198,8 @@ static void changes_sweep(struct rt_timer *timer) {
     if (set.permit_count == PERMITS_MAX) sweep_ask(changes, SWEEP_DELAY_MS);
 }
 
-// A Deny also holds for shadows in other namespaces, so the namespace of a rule limits nothing.
+// The namespace of a changed rule does not narrow the sweep, since a Deny also holds for shadows in
+// other namespaces.
 static void on_table_change(struct broker_tables_watch *watch, enum broker_table_kind kind,
                             struct rt_bytes space, struct rt_bytes key) {
     struct broker_rule_changes *changes = rt_container_of(watch, struct broker_rule_changes, watch);
@@ -369,7 +370,7 @@ static struct broker_grant_watch *watch_of(struct broker_service *service,
     return watch;
 }
 
-// The entry's watch has the name of the namespace.
+// The entry does not copy the name of the namespace, since its watch has it.
 static struct broker_grant_entry *entry_new(const struct broker_access *access) {
     struct broker_grant_entry given = {.access = *access};
     struct rt_bytes *const texts[] = {&given.topic, &given.access.subscription,

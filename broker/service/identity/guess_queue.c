@@ -40,7 +40,7 @@ static int key_compare(const void *a, const void *b) {
     return (*x > *y) - (*x < *y);
 }
 
-// Returns the key that most logins have; 0: no two have the same.
+// Returns the password key that most logins have, or 0 if no two have the same.
 static uint64_t commonest_key(struct line *line) {
     size_t count = 0, most = 1;
     uint64_t commonest = 0;
@@ -59,7 +59,7 @@ static uint64_t commonest_key(struct line *line) {
     return commonest;
 }
 
-// Returns whether the turns may have been a wrong guess.
+// Lets the next waiting logins be judged. Returns whether one of them may have been a wrong guess.
 static bool turns_give(struct line *line) {
     const uint64_t key = commonest_key(line);
     bool is_guess = false;

@@ -18,7 +18,8 @@ struct guess_turn {         // zeroed at first
     uint64_t pair_key;      // of host and user; secret
     uint64_t password_key;  // 0: it is not known, as with SCRAM
     bool is_right;          // That is known already.
-    // Called once, in a later turn. It must not use the queue. RT_EBUSY: it has waited too long.
+    // Called once, in a later turn, with RT_EBUSY if the login has waited too long. It must not use
+    // the queue.
     void (*done)(struct guess_turn *turn, rt_err err);
 
     struct rt_list link;  // private from here

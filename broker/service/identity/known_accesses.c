@@ -34,7 +34,7 @@ bool broker_access_is_known(struct broker_known_accesses *all, const struct brok
     return known != NULL;
 }
 
-// The watch of the grant has the names again.
+// Counts twice the size, since the watch of the grant has a copy of the names.
 static size_t known_bytes(size_t key_size) {
     return 2 * (sizeof(struct known_access) + key_size);
 }

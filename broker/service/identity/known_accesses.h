@@ -14,7 +14,7 @@ struct broker_known_accesses {   // private; zeroed at first
 };
 
 bool broker_access_is_known(struct broker_known_accesses *all, const struct broker_access *access);
-// Called after a check has permitted the access. One to a whole tenant is not remembered.
+// Called after a check has permitted the access. An access to a whole tenant is not remembered.
 void broker_access_remember(struct broker_known_accesses *all, struct broker_principal *principal,
                             const struct broker_access *access);
 void broker_known_accesses_fini(struct broker_known_accesses *all);  // before that of the principal

@@ -9,7 +9,7 @@
 
 enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
 // A wrong password is refused no sooner than the slowest hash ends, so the time does not show
-// whether the user exists. A guess is not looked at before its delay has passed.
+// whether the user exists. A guess is not checked before its delay has passed.
 enum { REFUSAL_DELAY_MS = 300, GUESS_DELAY_MS = 1000, GUESS_DELAYS_MAX = 5 };
 
 struct broker_logins {
@@ -91,7 +91,8 @@ static rt_err password_conclude(struct proof *proof, rt_err err) {
     return RT_OK;
 }
 
-// Finds what is known of the user. RT_EAGAIN: `password` of the proof is ready for its queue.
+// Finds what is known of the user. RT_EAGAIN means that `password` of the proof is ready for its
+// queue.
 static rt_err password_prepare(struct proof *proof, struct rt_bytes user,
                                struct rt_bytes password) {
     struct broker_logins *logins = proof->logins;
@@ -108,8 +109,9 @@ static rt_err password_prepare(struct proof *proof, struct rt_bytes user,
     return RT_EAGAIN;
 }
 
-// The token comes first, so that it never waits behind passwords. If no provider takes the
-// password, `method` decides: the client may have its certificate's role, or the anonymous one.
+// Tries the password as a token first, so that tokens never wait behind passwords. If no provider
+// takes the password, `method` decides: the client may have its certificate's role, or the
+// anonymous one.
 static rt_err password_prove(struct proof *proof, struct rt_bytes user, struct rt_bytes password) {
     const struct broker_auth *auth = proof->logins->auth;
     const struct broker_login *login = proof->login;

@@ -28,7 +28,7 @@ struct broker_login {
     const char *certificate;         // the common name of a verified certificate; NULL or "": none
     const char *peer;                // "host:port"; wrong passwords count against the host
     const char *protocol;            // static; for the audit log
-    // The listener has run SCRAM for `user`, which makes this the static name of the mechanism.
+    // If the listener has run SCRAM for `user`, this is the static name of the mechanism.
     const char *scram;
     uint64_t proven_password_id;  // of the password that the client proved there; 0: it failed
     bool allows_proxy;            // the role may be one of proxyRoles; the caller judges it
@@ -42,7 +42,7 @@ struct broker_login {
     bool claims_proxy;  // the client says that it is a proxy
     // The client follows redirects, so the principal need not keep `method` and `data`.
     bool forgets_credentials;
-    // Gets the result after RT_EAGAIN, and may end the principal. NULL: the login does not wait, so
+    // Gets the result after RT_EAGAIN, and may end the principal. If NULL, the login does not wait:
     // it uses the keys that are known, and a password may fail with RT_EBUSY.
     void (*done)(struct broker_principal *principal, rt_err err, const char *why);
 };
@@ -51,13 +51,13 @@ struct broker_login broker_login_of_http(struct rt_http_request *request, bool i
 
 // A broker has one on each loop: `logins` of the service.
 struct broker_logins *broker_logins_open(struct rt_loop *loop, const struct broker_auth *auth);
-// All checks have ended or were abandoned.
+// All checks must have ended or been abandoned.
 void broker_logins_close(struct broker_logins *logins, struct rt_task *closed);
 
-// RT_EACCESS: the credentials prove no role. After the other errors the client should try again:
-// RT_EUNREACHABLE: the keys of the token's issuer, or the users, cannot be had. RT_EBUSY: the
-// password has waited too long for its turn. `why` is for the client. The arguments are borrowed,
-// and the check has ended.
+// Gets RT_EACCESS if the credentials prove no role. After the other errors the client should retry:
+// RT_EUNREACHABLE if the keys of the token's issuer, or the users, are unavailable, and RT_EBUSY if
+// the password has waited too long for its turn. `why` is for the client. The arguments are
+// borrowed, and the check has ended.
 typedef void broker_login_checked_fn(void *owner, rt_err err,
                                      const struct broker_identity *identity, const char *why);
 // `checked` is called once in a later turn. A turn runs only a few checks.
@@ -69,8 +69,8 @@ void broker_login_check_abandon(struct broker_login_check *check);  // `checked`
 struct broker_identity broker_identity_copy(const struct broker_identity *identity,
                                             struct rt_arena *arena);
 
-// Gives the result of such a check at once; `identity` borrows from `login` and `arena`.
-// RT_EAGAIN: a password has to wait or keys have to be fetched, so the caller starts a check.
+// Gives the result of a login check at once; `identity` borrows from `login` and `arena`. Returns
+// RT_EAGAIN if a password has to wait or keys have to be fetched; the caller then starts a check.
 // Without `why` this is only a trial, whose refusal is not written to the audit log.
 rt_err broker_login_try(struct broker_logins *logins, const struct broker_login *login,
                         struct rt_arena *arena, struct broker_identity *identity,

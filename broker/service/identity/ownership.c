@@ -33,8 +33,8 @@ static uint64_t wall_ms(const struct broker_service *service) {
     return rt_machine_wall_ns(rt_loop_machine(service->loop)) / RT_NS_PER_MS;
 }
 
-// ROOM. The names of one role and kind get a quarter of the room that is left in a bucket, so a
-// role that takes ever new names leaves room for other roles.
+// ROOM. The names of one role and kind get a quarter of the free capacity of a bucket, so a role
+// that keeps taking new names leaves capacity for other roles.
 
 // The names of one role and kind in a bucket.
 struct holding {
@@ -64,8 +64,8 @@ static bool has_room(const struct holding *holding, size_t more_bytes) {
     return holding->bucket_bytes + 4 * (holding->bytes + more_bytes) <= BROKER_OWNERS_BUCKET_BYTES;
 }
 
-// Some applications take a new transactional id for each checkpoint, and it stays for days. Such
-// ids make room before their role is refused a new one.
+// Returns whether an idle name is released to free capacity before its role is refused a new one.
+// Some applications take a new transactional id for each checkpoint, and it stays for days.
 static bool makes_room(const struct broker_table *table, const struct broker_entry *entry,
                        uint64_t idle_since_ms, uint64_t now_ms) {
     const struct broker_name_owner *owner = entry->value;
@@ -76,7 +76,8 @@ static bool makes_room(const struct broker_table *table, const struct broker_ent
 
 // ON THE FIRST LOOP
 
-// The edit reports a table that cannot be read.
+// Checks that the role has capacity for the name. An unreadable table is ignored here, since the
+// edit reports it.
 static rt_err room_check(const struct errand *self, struct rt_why *why) {
     const struct rt_bytes key = self->edit.items->key, role = rt_bytes_of(self->role);
     const struct broker_table *table = NULL;

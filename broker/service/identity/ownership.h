@@ -11,7 +11,7 @@
 #include "broker/auth/owners.h"
 #include "broker/service/identity.h"
 
-// For refused clients. It does not tell whether the name has an owner.
+// The text for refused clients. It does not tell whether the name has an owner.
 #define BROKER_OWNERSHIP_RULE                                                                   \
     "The role lacks a grant, or another role has used the group or transactional id first. To " \
     "share one, give each role an ACL for it"
@@ -19,17 +19,17 @@
 // CLAIMING
 
 // Whether the access uses a name that has no owner, and that no ACL gives to a principal. False
-// while the metadata service is away, so that clients go on.
+// while the metadata service is unreachable, so that clients go on.
 bool broker_access_lacks_owner(const struct broker_principal *principal,
                                const struct broker_access *access);
 
-// After an error the client may try again. RT_EAGAIN: another role was faster. RT_ETOOBIG: the role
-// owns too many names.
+// Gets RT_EAGAIN if another role was faster, and RT_ETOOBIG if the role owns too many names. After
+// an error the client may try again.
 typedef void broker_claim_fn(void *context, rt_err err);
-// Called within the `done` of a check that has permitted such an access. Unless the client `joins`,
-// as a member or producer does, only the holder of a grant becomes the owner: an operator may set
-// the offsets of a group before its application starts. Returns false if nothing is to be stored.
-// Otherwise `done` is called once, in a later turn.
+// Claims a name without an owner. Called within the `done` of a check that has permitted the
+// access. Unless the client `joins`, as a member or producer does, only the holder of a grant
+// becomes the owner: an operator may set the offsets of a group before its application starts.
+// Returns false if nothing is to be stored. Otherwise `done` is called once, in a later turn.
 bool broker_owner_claim(const struct broker_permission *permission,
                         const struct broker_principal *principal,
                         const struct broker_access *access, bool joins, broker_claim_fn *done,
@@ -41,7 +41,7 @@ bool broker_owner_claim(const struct broker_permission *permission,
 void broker_owner_release(struct broker_service *service, enum broker_owned_kind kind,
                           struct rt_bytes space, struct rt_bytes name);
 
-// The state of a name follows its claim within this time.
+// The state of a name is created within this time after its claim.
 enum { BROKER_OWNER_GRACE_MS = 10 * 60 * 1000 };
 
 enum broker_name_state {
@@ -60,9 +60,9 @@ struct broker_owner_sweep {
     size_t space_number, key_size;  // private from here; zeroed at first
     uint8_t key[BROKER_OWNED_KEY_MAX];
 };
-// Looks at some owners behind those of the last step. It releases the names that have ended, and
-// claims for their owners the names that live here and only other clusters have claimed. A role
-// that has used half of its room also loses its older names that are idle for longer than they were
+// Examines some owners after those of the last step. Releases the names that have ended, and claims
+// for their owners the names that live here and that only other clusters have claimed. A role that
+// has used half of its capacity also loses its older names that are idle for longer than they were
 // in use.
 void broker_owner_sweep_step(struct broker_owner_sweep *sweep, struct broker_service *service);
 

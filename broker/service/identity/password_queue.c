@@ -130,8 +130,8 @@ static void result_keep(struct password_queue *queue, const struct password_chec
     miss_count(queue, queue->hosts, check->host_key, number_of(check->digest));
 }
 
-// A password that is not remembered is a miss for its user at once: a client that knows that the
-// right one is remembered need not wait for the hash.
+// A password that is not cached counts as a miss for its user at once, since a client that knows
+// that the right one is cached need not wait for the hash.
 rt_err password_queue_recall(struct password_queue *queue, struct password_check *check) {
     keys_make(queue, check);
     digest_extend(check->digest, check->hash);
@@ -185,7 +185,8 @@ static void rank_settle(struct password_queue *queue, unsigned rank) {
     }
 }
 
-// Each waiting check holds a connection, also if its client has gone. The newest ones stay.
+// Refuses the oldest checks of the last rank beyond LAST_RANK_MAX. Each waiting check holds a
+// connection, even if its client has gone.
 static void last_rank_shed(struct password_queue *queue) {
     struct rt_list *waiting = &queue->waiting[RANKS - 1];
     size_t count = 0;
@@ -196,8 +197,8 @@ static void last_rank_shed(struct password_queue *queue) {
     }
 }
 
-// The oldest and the newest take turns, so that a client does not wait for all of a crowd that came
-// just before it. Returns NULL if no check waits.
+// Takes the oldest and the newest check in turn, so that a client does not wait for a whole burst
+// that came just before it. Returns NULL if no check waits.
 static struct password_check *next_take(struct password_queue *queue) {
     queue->takes_newest = !queue->takes_newest;
     for (struct rt_list *waiting = queue->waiting; waiting < queue->waiting + RANKS; waiting++) {

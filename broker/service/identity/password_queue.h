@@ -21,8 +21,9 @@ struct password_queue;
 struct password_check {                    // zeroed at first
     struct rt_bytes user, password, hash;  // borrowed until `done`; without a hash it is wrong
     const char *peer;                      // may be NULL
-    // RT_EACCESS: the password is wrong. RT_EBUSY: it has waited too long, or among too many
-    // suspects. RT_EAGAIN: its host has a pause, so it was not looked at. May free the check.
+    // Gets RT_EACCESS if the password is wrong, RT_EBUSY if it has waited too long or among too
+    // many suspects, and RT_EAGAIN if it was not checked because its host is paused. May free the
+    // check.
     void (*done)(struct password_check *check, rt_err err);
     // The host is guessing. The result has to be held back even if the password is right, since a
     // client that gets no prompt answer would know that it is wrong.
@@ -38,19 +39,20 @@ struct password_check {                    // zeroed at first
 };
 
 struct password_queue *password_queue_open(struct rt_loop *loop);
-// No check waits. `closed` is deferred when the thread has ended.
+// No check may be waiting. `closed` is deferred when the thread has ended.
 void password_queue_close(struct password_queue *queue, struct rt_task *closed);
 
 // Returns RT_OK or RT_EACCESS if the result is known, otherwise RT_EAGAIN. Sets `is_guess`.
 rt_err password_queue_recall(struct password_queue *queue, struct password_check *check);
 // Counts and returns a result of SCRAM, for `user` and `peer`; `proven_id` is 0 after a wrong
-// proof. RT_EAGAIN: the host has a pause, and must not learn the result. Sets `is_guess`.
+// proof. Returns RT_EAGAIN if the host is paused, and must not learn the result. Sets `is_guess`.
 rt_err password_queue_note(struct password_queue *queue, struct password_check *check,
                            uint64_t proven_id);
-// Whether the host of a recalled check has a pause.
+// Whether the host of a check that has passed password_queue_recall is paused.
 bool password_queue_is_paused(const struct password_queue *queue,
                               const struct password_check *check);
-// Follows RT_EAGAIN of a recall, outside of a pause. `done` is called in a later turn.
+// Queues a check after password_queue_recall has returned RT_EAGAIN, unless its host is paused.
+// `done` is called in a later turn.
 void password_queue_add(struct password_queue *queue, struct password_check *check);
 void password_queue_remove(struct password_queue *queue, struct password_check *check);
 

@@ -11,7 +11,7 @@
 #include "broker/service/identity/asking.h"
 #include "broker/service/identity/further.h"
 
-// Has copies of all that it needs, since it may outlive its caller and the principal.
+// A check has copies of all that it needs, since it may outlive its caller and the principal.
 struct broker_permission_check {
     struct broker_permit permit;
     struct broker_permission *permission;  // NULL: abandoned
@@ -24,8 +24,9 @@ struct broker_permission_check {
     bool reads;
 };
 
-// A broker that has lagged sees the end of a user and of its rules at once, before it closes the
-// user's connections. Without its rules the role's grants would decide.
+// Returns whether the principal's login has ended. A broker that has lagged sees the removal of a
+// user and of its rules together, before it closes the user's connections. Without the rules the
+// role's grants would decide.
 static bool login_has_ended(const struct broker_principal *principal) {
     return principal->has_expired ||
            broker_user_watch_has_no_login(principal->expiry.users[BROKER_EXPIRY_CLIENT]);

@@ -94,7 +94,8 @@ static bool is_fixed_superuser(const struct broker_auth *auth, const char *role,
     return !broker_auth_authorizes(auth) || !broker_superuser_find(&by, role, list, false, &found);
 }
 
-// What such a superuser has opened holds no grant that could be revoked.
+// A superuser by the configuration must stay one, since what it has opened holds no grant that
+// could be revoked.
 static rt_err renewal_accept(const struct broker_login_attempt *attempt,
                              const struct broker_identity *identity, struct rt_why *why) {
     struct broker_principal *principal = attempt->principal;
@@ -149,7 +150,7 @@ static rt_err credentials_check(struct broker_login_attempt *attempt, struct bro
                                 struct rt_why *why);
 
 // If the broker checks the original credentials behind a proxy, they determine the role. Otherwise
-// the proof is the proxy's, and cannot be passed on.
+// the checked credentials are the proxy's, and cannot be passed on.
 static rt_err identity_take(struct broker_login_attempt *attempt,
                             const struct broker_identity *identity, struct rt_why *why) {
     const struct broker_login *login = &attempt->login;

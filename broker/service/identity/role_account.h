@@ -4,7 +4,7 @@
 
 #include "runtime/account.h"
 
-// Adds a reference. `role` may be NULL.
+// Returns the role's account with a new reference. `role` may be NULL.
 struct rt_account *broker_role_account_get(const struct rt_loop *loop, const char *role);
 
 #endif

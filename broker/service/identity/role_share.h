@@ -9,7 +9,7 @@
 void broker_principal_count_flight(struct broker_principal *principal, ptrdiff_t more);
 bool broker_principal_role_is_full(struct broker_principal *principal);
 
-// Private to this folder. The principal ends, and leaves its accounts. The share of its role is
+// Private to this folder. Removes an ending principal from its accounts. The share of its role is
 // freed with the last principal.
 void role_share_leave(struct broker_principal *principal);
 

@@ -8,13 +8,13 @@
 
 // RFC 4616. User and password may be empty. A client cannot act as another user.
 bool broker_sasl_plain_read(struct rt_bytes message, struct broker_login *login);
-// RFC 4422, appendix A. The login has its `certificate`, which also becomes `user`. The message
-// does not count, as in RabbitMQ, whose clients send placeholders.
+// RFC 4422, appendix A. The login has its `certificate`, which also becomes `user`. The message is
+// ignored, as in RabbitMQ, whose clients send placeholders.
 bool broker_sasl_external_read(struct rt_bytes message, struct broker_login *login);
 // RFC 7628. The authorization id becomes `wanted_role`, in `arena`.
 bool broker_sasl_bearer_read(struct rt_bytes message, struct rt_arena *arena,
                              struct broker_login *login);
-// Returns the value of a key of such a message, or nothing. `prefix` is "KEY=".
+// Returns the value of a key in an RFC 7628 message, or empty bytes. `prefix` is "KEY=".
 struct rt_bytes broker_sasl_bearer_value(struct rt_bytes message, const char *prefix);
 
 // PARTS OF MESSAGES

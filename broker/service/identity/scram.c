@@ -96,7 +96,8 @@ struct rt_bytes broker_scram_challenge_user(struct broker_scram *scram,
     return message;
 }
 
-// librdkafka before 2.6.1 puts its own nonce in front of the whole one again.
+// Compares only the end of the field, since librdkafka before 2.6.1 repeats its own nonce before
+// the combined one.
 static bool nonce_is_repeated(const struct broker_scram *scram, struct rt_bytes field) {
     return rt_bytes_strip(&field, "r=") && field.size >= scram->nonce.size &&
            rt_bytes_equal(rt_bytes_skip(field, field.size - scram->nonce.size), scram->nonce);

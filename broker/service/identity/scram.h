@@ -21,12 +21,12 @@ bool broker_scram_read_first(struct broker_scram *scram, struct rt_bytes message
 // exchange's kind, the client is shown `decoy_salt`, and fails at the end as with a wrong password.
 struct rt_bytes broker_scram_challenge(struct broker_scram *scram, struct rt_bytes hash,
                                        struct rt_bytes decoy_salt, struct rt_bytes nonce);
-// Returns the server's last message. Empty: the client has not proven the password.
+// Returns the server's last message, or empty bytes if the client has not proven the password.
 struct rt_bytes broker_scram_verify(struct broker_scram *scram, struct rt_bytes message);
 
 struct broker_auth;
 // Like broker_scram_challenge, with the hash of the user `name` and a nonce of the current loop.
-// `password_id` gets that of the hash. Empty: the users cannot be read now.
+// Sets `password_id` to that of the hash. Returns empty bytes if the users cannot be read now.
 struct rt_bytes broker_scram_challenge_user(struct broker_scram *scram,
                                             const struct broker_auth *auth, struct rt_bytes name,
                                             uint64_t *password_id);

@@ -1,4 +1,4 @@
-// Gives the users to MQTT fronts that run alone (broker/auth/tables/user_mirror.h).
+// Gives the users to standalone MQTT gateways (broker/auth/tables/user_mirror.h).
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_USER_SOURCE_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_USER_SOURCE_H
 

@@ -26,7 +26,7 @@ struct lease_act {
     struct lease_queue *queue;  // while `waiter` is linked
     struct rt_timer timer;      // of the waits for durable leases
     unsigned steps;
-    // Where the subscription starts: behind an entry, and behind some messages of the next one.
+    // Where the subscription starts: after an entry, and after some messages of the next one.
     uint64_t start_ordinal;
     uint32_t skipped, messages;
     bool is_canceled;

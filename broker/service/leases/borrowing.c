@@ -1,6 +1,6 @@
-// All partitions are awaited at the same time, and those with messages are taken from in turn. A
-// wait at another broker cannot be called off, so each is only a few times as long as the borrowing
-// has lasted.
+// Waits for all partitions at the same time, and takes from those with messages in turn. A wait at
+// another broker cannot be cancelled, so each is only a few times as long as the borrowing has
+// lasted.
 #include "broker/service/leases/borrowing.h"
 
 #include "broker/service/leases/wire.h"
@@ -192,7 +192,7 @@ static void others_await(struct lease_round *self) {
     }
 }
 
-// A taking is never given up, because its messages would stay hidden.
+// A TAKE in progress is always awaited, because its messages would otherwise stay hidden.
 static void round_continue(struct lease_round *self) {
     const struct broker_lease_appetite *appetite = &self->borrowing->order.appetite;
     if (self->is_taking) return;

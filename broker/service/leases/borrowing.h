@@ -21,8 +21,8 @@ struct broker_loan {
 struct broker_borrowing {
     const struct rt_bytes *topics;  // full names
     size_t topic_count;             // at least 1
-    // Subscription, terms, start, filter and appetite. It gets its holder, and what is taken is
-    // subtracted from its appetite.
+    // The caller sets subscription, terms, start, filter and appetite. The borrowing sets the
+    // holder, and subtracts what it takes from the appetite.
     struct broker_lease_order order;
     uint64_t wait_ms;
     struct rt_arena *arena;  // of the results

@@ -110,8 +110,8 @@ static bool has_room(const struct lease_table *table) {
     return lease_table_count_open(table) + table->counts[LEASE_FINISHED] < WINDOW_MESSAGES;
 }
 
-// A last chunk would be a wrong value, and passing it a silent loss. So the group waits in front of
-// it until its offset is reset.
+// Stops at a chunked message that is too large to join: its last chunk alone would be a wrong
+// value, and skipping it a silent loss. The group waits there until its offset is reset.
 static bool has_next(const struct lease_compacted *self) {
     if (self->taken == self->waiting.count || next_offset(self) >= self->end) return false;
     if (!self->waiting.entries[self->taken].is_partial) return true;
@@ -129,7 +129,8 @@ bool lease_compacted_is_stopped(const struct lease_compacted *self) {
            self->waiting.entries[self->taken].is_partial;
 }
 
-// Returns the offset of the first entry with an unfinished message; -1: the table has none.
+// Removes the finished entries from the front of the table. Returns the offset of the first entry
+// with an unfinished message, or -1 if there is none.
 static int64_t finished_remove(struct lease_table *table) {
     rt_list_each_safe (node, &table->entries) {
         struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);

@@ -9,7 +9,7 @@
 #include "broker/service/leases/intake.h"
 #include "broker/service/service.h"
 
-// The cursor's number. -1: from the log start on.
+// The cursor number with that offset. -1 means from the log start on.
 #define LEASE_COMPACTED_OFFSET "geminga.compactedOffset"
 
 struct lease_compacted;

@@ -21,8 +21,8 @@ struct lease_search {
 
 // OFFSETS
 
-// Takes over the entry and the buffer. The copy keeps no larger slab of a read in memory. The
-// queue charges it, together with the entry.
+// Takes over the entry and the buffer. The batch is copied, so that it does not keep a larger slab
+// of a read in memory. The queue charges the copy, together with the entry.
 static void entry_place(struct lease_intake *self, struct lease_entry *entry, struct rt_buf *batch,
                         int64_t offset) {
     struct rt_loop *loop = self->subscription->topic->loop;
@@ -112,7 +112,7 @@ static struct lease_entry *entry_make(const struct broker_delivery *delivery, bo
     return entry;
 }
 
-// `chunks` NULL: the entry is a whole message or batch.
+// `chunks` is NULL if the entry is a whole message or batch.
 static void entry_convert(const struct lease_intake *self, const struct proto_pulsar_entry *parts,
                           const struct rt_buf *chunks, struct rt_buf *batch) {
     struct rt_loop *loop = self->subscription->topic->loop;

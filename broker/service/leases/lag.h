@@ -7,8 +7,8 @@
 #include "broker/parts/offsets/question.h"
 #include "broker/topic/subscription.h"
 
-// `*offset` is the one behind the entry `done`, which is or was the mark-delete position. It
-// becomes the group's start offset.
+// On entry `*offset` is the offset after the entry `done`, which is or was the mark-delete
+// position. It is set to the group's start offset.
 int64_t lease_lag_count(const struct broker_subscription *subscription,
                         const struct broker_offset_bounds *bounds, uint64_t done, int64_t *offset);
 

@@ -5,7 +5,7 @@
 
 enum { TIMEOUT_MS = 20000, TEXTS_CHUNK_SIZE = 256 };
 
-// It outlives an abandoned call, and is freed on the caller's loop when both tasks are back.
+// A visit outlives an abandoned call, and is freed on the caller's loop when both tasks are back.
 struct lease_visit {
     struct broker_service *near;
     struct broker_lease_call *call;  // NULL: it has ended

@@ -16,10 +16,10 @@ enum broker_lease_act {
     // ends after `wait_ms`, once the backlog is read.
     BROKER_LEASE_AWAIT,
     BROKER_LEASE_TAKE,  // does not wait, and may get nothing
-    // Ends when the result is stored. BROKER_REASON_NO_CONSUMER: the holder lacks one of the
-    // leases, and nothing has changed. With durable leases there is one settlement, of one message,
-    // which is finished or renewed. It counts unless a later holder has got the message or the
-    // subscription was reset.
+    // Ends when the result is stored. Refused with BROKER_REASON_NO_CONSUMER, and nothing changes,
+    // if the holder lacks one of the leases. With durable leases there is one settlement, of one
+    // message, which is finished or renewed. It counts unless a later holder has got the message or
+    // the subscription was reset.
     BROKER_LEASE_SETTLE,
     BROKER_LEASE_DESCRIBE,
     BROKER_LEASE_RESET,  // creates or moves the subscription, and ends all leases
@@ -29,15 +29,15 @@ enum broker_lease_act {
 struct broker_lease_start {
     bool is_time;
     int64_t value;  // milliseconds since 1970, or an offset. 0 is the start, INT64_MAX the end.
-    // Not 0, with the value INT64_MAX: the start of a log that was never trimmed and has at most
-    // this many messages, and the last message of another one.
+    // If not 0, and the value is INT64_MAX: a log that was never trimmed and has at most this many
+    // messages is read from its start, and any other from its last message.
     int64_t small_max;
-    // Not empty: if there is a subscription with this name, its position counts instead.
+    // If not empty, and a subscription has this name, its position is used instead.
     struct rt_bytes heir_of;
     bool only_moves;  // RESET: a missing subscription is not created
 };
 
-// Selects durable leases. A taking finishes the messages that it passes over.
+// Selects the messages of durable leases. A TAKE finishes the messages that do not match.
 struct broker_lease_filter {
     struct rt_bytes text;  // RocketMQ's tags (broker/parts/queues/filters); empty: all messages
     bool is_sql;

@@ -64,7 +64,8 @@ void lease_memory_count(struct lease_memory *memory, size_t fresh_bytes, size_t 
 
 // ROOM
 
-// Leases leave half of the tenant's state to its other uses, but groups with few still get more.
+// Leases leave half of the tenant's budget for state to its other uses, but a group that keeps
+// little still gets more.
 static bool may_keep_more(const struct lease_group *group) {
     const struct lease_pool *pool = group->pool;
     const struct rt_budget *state = rt_state_budget(pool->loop, pool->account);

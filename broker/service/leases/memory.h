@@ -25,8 +25,8 @@ struct lease_memory {
     bool has_grown;
 };
 
-// `sibling`: that of another queue of this tenant and loop; NULL: there is none. The caller has set
-// `timer`, and zeroed the rest.
+// `sibling` is the memory of another queue of this tenant and loop, or NULL if there is none. The
+// caller has set `timer`, and zeroed the rest.
 void lease_memory_init(struct lease_memory *memory, const struct broker_subscription *subscription,
                        const struct lease_memory *sibling);
 void lease_memory_fini(struct lease_memory *memory);
@@ -39,10 +39,11 @@ bool lease_memory_is_short(const struct lease_memory *memory);
 static inline bool lease_memory_waits(const struct lease_memory *memory) {
     return rt_list_is_linked(&memory->link);
 }
-// Whether the queue has to give back what it has read ahead: it is unused, and others need the
-// room.
+// Whether the queue has to give back what it has read ahead, because it is unused and others need
+// the memory.
 bool lease_memory_is_claimed(const struct lease_memory *memory);
-// When the two questions above and the request should be repeated; UINT64_MAX: never.
+// Returns when lease_memory_is_short, lease_memory_is_claimed and lease_memory_request should be
+// called again, or UINT64_MAX for never.
 uint64_t lease_memory_review_ns(const struct lease_memory *memory);
 
 #endif

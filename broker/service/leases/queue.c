@@ -93,7 +93,8 @@ static bool has_enough(const struct lease_queue *self) {
            table->bytes >= BYTES_MAX;
 }
 
-// A filter cuts batches, whose messages would then lose their offsets.
+// A filtered subscription always counts as full: a filter cuts batches, whose messages would then
+// lose their offsets.
 static bool is_full(const struct broker_consumer *consumer) {
     struct lease_queue *self = queue_of(consumer);
     if (self->intake.search || self->compacted || consumer->subscription->is_filtered) return true;
@@ -157,8 +158,9 @@ static bool is_pending_here(const struct lease_queue *self, const struct lease_e
     return pending && pending->consumer == &self->consumer;
 }
 
-// The queue reads again when a holder waits. Durable leases may be ordered, and the entries of a
-// read that is under way or held would overtake the returned ones.
+// Returns the entries that were only read ahead; the queue reads again when a holder waits. With
+// durable leases, which may be ordered, not while a read is under way or held: its entries would
+// overtake the returned ones.
 static void fresh_entries_return(struct lease_queue *self) {
     struct broker_subscription *subscription = self->consumer.subscription;
     if (self->table.terms.is_durable && subscription->reading) return;
@@ -250,7 +252,8 @@ static void on_compacted(struct lease_intake *intake) {
     lease_queue_advance(rt_container_of(intake, struct lease_queue, intake));
 }
 
-// The subscription may have taken an entry back, as when it expires or an operator skips it.
+// Drops entries that the subscription has taken back, as when they expire or an operator skips
+// them.
 static void stale_entries_drop(struct lease_queue *self) {
     const struct broker_subscription *subscription = self->consumer.subscription;
     struct broker_offset_bounds bounds;
@@ -274,7 +277,7 @@ void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_te
     if (queue->table.counts[LEASE_FREE]) stale_entries_drop(queue);
 }
 
-// A message that was lent has few free ones in front of it, so the search is short.
+// A message that was leased has few free ones before it, so the search is short.
 bool lease_queue_reaches(struct lease_queue *queue, int64_t offset) {
     const struct lease_table *table = &queue->table;
     if (lease_queue_is_dry(queue) ||

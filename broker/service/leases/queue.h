@@ -31,7 +31,7 @@ struct lease_queue {
 };
 
 struct lease_queue *lease_queue_of(const struct broker_subscription *subscription);  // or NULL
-// Returns NULL with a refusal. The subscription is durable.
+// Opens the queue of a durable subscription. Returns NULL and sets `refusal` if it cannot.
 struct lease_queue *lease_queue_open(struct broker_service *service,
                                      struct broker_subscription *subscription,
                                      struct broker_refusal *refusal);

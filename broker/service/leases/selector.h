@@ -1,4 +1,4 @@
-// The filter of a queue's latest taking, which is parsed only when it changes.
+// The filter of a queue's latest TAKE, which is parsed only when it changes.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_SELECTOR_H
 #define GEMINGA_BROKER_SERVICE_LEASES_SELECTOR_H
 

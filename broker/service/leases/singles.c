@@ -23,7 +23,7 @@ static void end_append(struct encoding *self) {
     self->count++;
 }
 
-// Returns false if it is too large.
+// Appends a message. Returns false if it is too large.
 static bool single_append(struct encoding *self, struct broker_message message, uint32_t index) {
     const struct broker_entry_header header = {.producer_name = self->producer,
                                                .publish_time_ms = message.publish_time_ms};
@@ -41,7 +41,8 @@ static bool single_append(struct encoding *self, struct broker_message message, 
     return fits;
 }
 
-// It keeps the properties of `original` if they fit, since clients drop a message without its tag.
+// Appends a placeholder for a message that cannot be delivered as it is. It keeps the properties of
+// `original` if they fit, since clients drop a message without its tag.
 static void opaque_append(struct encoding *self, const struct broker_message *original, rt_err err,
                           uint32_t index) {
     const char *reason = err == RT_EUNSUPPORTED ? "encrypted"

@@ -13,9 +13,9 @@
 // Fills the empty `out`. `chunks`: the payloads of all chunks if `entry` is the last one, or NULL.
 void lease_singles_encode(struct rt_loop *loop, const struct proto_pulsar_entry *entry,
                           const struct rt_buf *chunks, struct rt_buf *out);
-// Empty: there is no message with this index, as after a compaction.
+// Returns the message with this index, or empty bytes if there is none, as after a compaction.
 struct rt_bytes lease_single_at(struct rt_bytes singles, uint32_t index);
-// Whether it has no payload, because it stands for a message that is too large.
+// Whether the message has no payload, because it stands in for one that is too large.
 bool lease_single_is_stand_in(struct rt_bytes single);
 
 #endif

@@ -115,7 +115,7 @@ static struct proto_ml_number run_encode(const struct lease_stored *self,
         rt_bytes_of(name), message->state == LEASE_LEASED ? wall_ms(self) + (int64_t)left_ms : 0};
 }
 
-// `self` may be NULL without runs.
+// `self` may be NULL if there are no runs.
 static void runs_store(const struct lease_stored *self, const struct lease_stored_run *runs,
                        size_t run_count, struct managed_cursor *cursor) {
     struct rt_arena arena = {0};

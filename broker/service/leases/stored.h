@@ -24,15 +24,16 @@ void lease_stored_load(struct lease_stored *stored, struct rt_loop *loop,
 void lease_stored_fini(struct lease_stored *stored);
 // Gives the entry its leases and failures, and forgets those of earlier entries.
 void lease_stored_restore(struct lease_stored *stored, struct lease_entry *entry);
-// The end of a lease and the end of a message need no call: both are clear from what is stored.
+// Need not be called when a lease or a message ends, since both can be derived from what is stored.
 void lease_stored_save(const struct lease_stored *stored, const struct lease_table *table,
                        struct managed_cursor *cursor);
 void lease_stored_erase(struct managed_cursor *cursor);
 
-// True: the cursor has to be stored, or a crash would leave the holder unable to settle.
+// Returns true if the cursor has to be stored, because a crash would otherwise leave the holder
+// unable to settle.
 bool lease_stored_admit(struct managed_cursor *cursor, uint64_t holder);
 int64_t lease_stored_since(const struct managed_cursor *cursor);  // INT64_MAX: none is admitted
-// False: the holder is from before a reset, or from an earlier subscription of this name.
+// Returns false if the holder is from before a reset, or from an earlier subscription of this name.
 bool lease_stored_admits(const struct managed_cursor *cursor, uint64_t holder);
 
 #endif

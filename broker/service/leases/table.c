@@ -281,7 +281,8 @@ static bool single_take(struct lease_table *table, struct lease_entry *entry, ui
     self->takes_spent = is_spent;
     appetite->has_taken = true;
     appetite->bytes -= (int64_t)single.size;
-    // No consumer gets a stand-in, so in order none could get what is lent behind it.
+    // Ordered leases stop after a stand-in: no consumer gets it, so none could get the messages
+    // that are leased after it.
     return --appetite->messages > 0 && table->counts[LEASE_LEASED] < table->terms.leases_max &&
            !(table->terms.is_ordered && lease_single_is_stand_in(single));
 }

@@ -34,8 +34,8 @@ struct lease_entry {
     uint64_t ordinal;              // 0: it is from the compacted ledger
     struct rt_buf earlier_chunks;  // their ordinals
     struct rt_slice original;      // of a compacted entry that may have to be parked
-    // The subscription could not simply deliver it again: it was leased, has failures or chunks, or
-    // is compacted.
+    // The subscription could not simply deliver the entry again: it was leased, has failures or
+    // chunks, or is compacted.
     bool is_kept;
     struct rt_list link, changed_link;
     struct lease_message messages[];
@@ -82,7 +82,7 @@ void lease_table_take(struct lease_table *table, const struct lease_taking *taki
 bool lease_table_settle(struct lease_table *table, uint64_t holder,
                         const struct broker_lease_settlement *settlements, size_t count,
                         uint64_t now_ns);
-// The same two for durable leases. `passes` is asked about each free message.
+// Taking and settling for durable leases. `passes` is called for each free message.
 enum lease_passage { LEASE_PASSES, LEASE_IS_UNWANTED, LEASE_IS_UNDECIDED };
 typedef enum lease_passage lease_passes_fn(void *context, struct rt_bytes single);
 // Gives a run and a slice for each message. Unwanted messages are finished, and an undecided one
@@ -94,7 +94,8 @@ struct lease_claim {
     uint64_t holder;
     uint64_t end_ns;  // of the renewed lease; 0: the message is finished
 };
-// RT_ENOTFOUND: the table lacks the message. RT_EACCESS: it was lent to a later holder.
+// Fails with RT_ENOTFOUND if the table lacks the message, and with RT_EACCESS if it was leased to a
+// later holder.
 rt_err lease_table_settle_single(struct lease_table *table, const struct lease_claim *claim);
 // Releases the leases that have ended, and those of `holder` (0: none).
 void lease_table_release(struct lease_table *table, uint64_t holder, uint64_t now_ns);

@@ -9,7 +9,7 @@
 #include "runtime/machine.h"
 #include "runtime/utf8.h"
 
-// The room in an entry for its metadata, and for the record BROKER_MACHINE_ORIGIN.
+// The space in an entry for its metadata, and for the record BROKER_MACHINE_ORIGIN.
 enum { METADATA_BYTES = 320 };
 
 struct append {

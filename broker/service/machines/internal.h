@@ -125,7 +125,7 @@ void broker_machine_stop(struct broker_machine *machine, enum broker_reason reas
 // Stops the machine because of a fault that an operator has to know of.
 void broker_machine_fail(struct broker_machine *machine, const char *why);
 void broker_machine_serve(struct broker_machine *machine);  // the replay has ended
-// A property of the topic tells a log that has lost all its entries from a new one.
+// Sets the topic property that distinguishes a log that has lost all its entries from a new one.
 void broker_machine_mark_used(struct broker_machine *machine);
 bool broker_machine_is_marked_used(const struct broker_machine *machine);
 void broker_machine_count_work(struct broker_machine *machine, double work);  // of its bundle

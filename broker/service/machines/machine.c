@@ -109,7 +109,8 @@ static void stop_continue(struct broker_machine *self) {
     struct broker_machine_route *route;
     while ((route = route_pop(&self->waiting))) broker_machine_route_return(route, &self->stop);
     broker_topic_produced(&self->producer);
-    // The next machine begins with the topic as it is stored, after all appends of this one.
+    // Closes the topic, so that the next machine begins with it as it is stored, after all appends
+    // of this one.
     if (self->sequence) broker_topic_close(self->topic);
     if (self->operations && !machines->kind.own_log) return;
     assert(!self->busy_keys);
@@ -133,7 +134,7 @@ static void step_fire(struct rt_timer *timer) {
     if (self->phase == BROKER_MACHINE_STOPPING) stop_continue(self);
 }
 
-// An operation other than an append has ended. Returns whether the loading goes on.
+// Called when an operation other than an append has ended. Returns whether the loading goes on.
 static bool operation_end(struct broker_machine *self) {
     self->operations--;
     if (self->topic && self->topic->state != BROKER_TOPIC_READY)
@@ -209,7 +210,8 @@ static struct broker_subscription *compaction_cursor(struct broker_topic *topic)
     return broker_topic_subscription(topic, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR));
 }
 
-// Other readers go on without a compacted ledger that was deleted. The state would lack its keys.
+// Other readers go on without a compacted ledger that was deleted. A machine cannot, since its
+// state would lack that ledger's keys.
 static bool is_compacted_ledger_lost(struct broker_topic *topic) {
     const struct broker_subscription *cursor = compaction_cursor(topic);
     size_t count = 0;
@@ -286,7 +288,8 @@ static void on_replayed(struct broker_topic_read *read) {
     bool is_at_end = fetched.is_at_end;
     broker_fetched_fini(&fetched);
     if (!goes_on) return;
-    // A compaction meanwhile may have removed the deletion of a key that was applied already.
+    // Restarts the replay after a compaction, which may have removed the deletion of a key that was
+    // applied already.
     if (broker_compaction_stats(self->topic).ledger != self->replayed_ledger)
         return replay_begin(self);
     if (is_at_end) return serving_begin(self);
@@ -358,7 +361,8 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     struct broker_topic *topic = self->topic = wait->topic;
     broker_topic_hold(topic);
     if (compaction_cursor(topic)) return log_open(self);
-    // The cursor is older than the first epoch. Without it, records may have been trimmed.
+    // The cursor is created before the first epoch, so here it was deleted, and records may have
+    // been trimmed.
     if (topic->admission.has_epoch)
         return broker_machine_fail(self, "The subscription __compaction of the topic was deleted");
     self->operations++;

@@ -1,4 +1,4 @@
-// The machines of a kind on one loop, and the way of a call from its key to its machine.
+// The machines of a kind on one loop, and the routing of a call from its key to its machine.
 #include <assert.h>
 
 #include "broker/records/partitions.h"
@@ -108,8 +108,8 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
     route_complete(route, &elsewhere, &query->location);
 }
 
-// Only the first loop knows the bundles of this broker. Machines with their own log get so many
-// calls that their loop does not ask it: they stop when their topic is unloaded.
+// Only the first loop knows the bundles of this broker. Machines with their own log get too many
+// calls to ask it each time; they stop when their topic is unloaded.
 static bool route_stays_here(const struct broker_machine_route *route) {
     const struct broker_machines *origin = route->origin;
     if (route->call->place == BROKER_MACHINE_HERE) return true;

@@ -29,7 +29,8 @@ struct broker_record {
 // Its functions run on the machine's loop.
 struct broker_machine_kind {
     const char *topic;  // a full name, such as "persistent://pulsar/system/__kafka_groups"
-    // Of a topic that does not exist yet. Keys keep this number for ever, also if the topic grows.
+    // The partitions with which a missing topic is created. Keys are mapped by this number for
+    // ever, even if the topic grows.
     uint32_t partitions;
     uint64_t compaction_bytes_min;  // [1 MiB] a log that has grown by less is not compacted
     // The kind keeps a log of opaque entries itself (own_log.h), and has no records and no `apply`.
@@ -40,7 +41,7 @@ struct broker_machine_kind {
     // Changes the state by a record, which is borrowed, and does nothing else. An error says that
     // the record is not understood: the machine stops rather than serve a wrong state.
     rt_err (*apply)(void *state, const struct broker_record *record);
-    // The replay has ended, and the machine may append and start its timers. May be NULL.
+    // Called when the replay has ended. The machine may append and start its timers. May be NULL.
     void (*start)(void *state);
     // Frees the state. All appends have completed. Calls without an answer are refused afterwards,
     // and must not be answered here.
@@ -84,9 +85,9 @@ struct broker_machine_call {
     // sets `partition`, and the key does not select the machine.
     uint32_t partition, partitions;
     bool names_partition;
-    // Any other value than ANYWHERE saves the search for the owner. HERE: the call is refused
-    // unless this broker has the machine loaded. ELSEWHERE: it only gets its results and an empty
-    // `owner`.
+    // Any value other than ANYWHERE saves the search for the owner. With HERE the call is refused
+    // unless this broker has the machine loaded. With ELSEWHERE it only gets its results and an
+    // empty `owner`.
     enum broker_machine_place place;
 
     struct broker_machine_route *route;  // private
@@ -99,9 +100,9 @@ void broker_machine_call_start(struct broker_machines *machines, struct broker_m
 void broker_machine_answer(struct broker_machine_call *call, const struct broker_refusal *refusal);
 
 struct broker_machine_write {
-    // Runs once, in a later turn, in the order of the appends. `refusal` NULL: the records are
-    // stored and applied. Otherwise they are not applied; if the machine stops, its successor may
-    // find them.
+    // Runs once, in a later turn, in the order of the appends. If `refusal` is NULL, the records
+    // are stored and applied. Otherwise they are not applied; if the machine stops, its successor
+    // may find them.
     void (*done)(struct broker_machine_write *write, const struct broker_refusal *refusal);
 };
 enum { BROKER_MACHINE_PENDING_BYTES_MAX = 16 << 20 };
@@ -121,7 +122,8 @@ uint64_t broker_machine_record_ms(const struct broker_machine *machine);
 // Within `apply`: whether the record is from before the cut of a recovery
 // (broker/records/recovery.h), so that later records of its key may be lost.
 bool broker_machine_record_predates_recovery(const struct broker_machine *machine);
-// Higher than that of each earlier machine of the partition, and stored before this one serves.
+// Returns the epoch, which is higher than that of each earlier machine of the partition, and is
+// stored before this one serves.
 uint64_t broker_machine_epoch(const struct broker_machine *machine);
 uint32_t broker_machine_partition(const struct broker_machine *machine);
 uint32_t broker_machine_partitions(const struct broker_machine *machine);

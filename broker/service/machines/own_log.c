@@ -204,7 +204,7 @@ void broker_own_log_roll(struct broker_machine *machine) {
     if (is_running(machine)) managed_ledger_roll(machine->topic->log);
 }
 
-// The cursor stays in front of the log. Moving it would give it a ledger of its own.
+// The cursor stays before the start of the log, since moving it would give it a ledger of its own.
 static void on_trimmed(struct managed_op *op, rt_err err) {
     struct broker_machine *machine = rt_container_of(op, struct broker_machine, own.trimming);
     machine->own.is_trimming = false;

@@ -15,7 +15,7 @@
 struct broker_own_log_kind {
     // Follows `open`. The kind reads what it needs, may append, and calls broker_own_log_serve().
     void (*replay)(void *state);
-    // A quorum of bookies has stored the entries up to this one.
+    // Called when a quorum of bookies has stored the entries up to `number`.
     void (*stored)(void *state, uint64_t number);
 };
 
@@ -23,8 +23,8 @@ void broker_own_log_serve(struct broker_machine *machine);  // calls the kind's 
 // Stops the machine and logs `why`. It is loaded again while this broker owns the partition.
 void broker_own_log_fail(struct broker_machine *machine, const char *why);
 
-// The loop time at which the newest stored entry of this machine was appended. The next owner
-// fences the log before it replays, so it had not begun then.
+// Returns the loop time at which the newest stored entry of this machine was appended. A next owner
+// had not begun at that time, since it fences the log before it replays.
 uint64_t broker_own_log_owned_ns(const struct broker_machine *machine);
 
 // The oldest and the newest entry that is stored. An empty log has 1 and 0.

@@ -18,8 +18,8 @@ static void count_finish(struct broker_partition_count *self, rt_err err) {
     self->done(self, err);
 }
 
-// A topic that an operator has created lacks the property. Then `completed` gets the record with
-// it, and `partitions` is not set.
+// Reads the number of partitions from the record's property. A topic that an operator has created
+// lacks it; then `completed` gets the record with the property, and `partitions` is not set.
 static rt_err record_parse(struct rt_bytes record, uint32_t *partitions, struct rt_buf *completed) {
     const struct broker_partitions whole = broker_partitions_read(record);
     json_t *value = NULL;
@@ -55,7 +55,8 @@ static void record_read(struct broker_partition_count *self) {
                        &self->arena, NULL, on_record);
 }
 
-// Another broker may have created, changed or deleted the topic first, so the record decides.
+// Reads the record again, since another broker may have created, changed or deleted the topic
+// first.
 static void on_written(struct meta_record_op *op, rt_err err) {
     struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);

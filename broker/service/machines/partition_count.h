@@ -13,8 +13,8 @@ struct broker_partition_count {
     struct broker_service *service;
     const struct broker_name *topic;
     uint32_t standard;  // for a topic that has to be created
-    // RT_ECORRUPT: the record is invalid. RT_EAGAIN: the topic is being deleted. RT_ECANCELED: the
-    // metadata service is away, or the read was cancelled.
+    // Gets RT_ECORRUPT if the record is invalid, RT_EAGAIN if the topic is being deleted, and
+    // RT_ECANCELED if the metadata service is unreachable or the read was cancelled.
     void (*done)(struct broker_partition_count *count, rt_err err);
     uint32_t partitions;  // the result; 0: not known, or the topic is being deleted
     bool is_reading;

@@ -96,7 +96,8 @@ static void end(struct worker *worker) {
         return broker_topic_end(topic, &worker->ending, false);
     }
     if (!topic && (!worker->bulk->deletes || !name->is_persistent)) return go_back(worker, RT_OK);
-    // A topic that fails to load cannot show that it is not replicated.
+    // The deletion is not forced if replicated topics must be kept, since a topic that fails to
+    // load cannot show that it is not replicated.
     worker->wait =
         (struct broker_wait){.done = on_loaded,
                              .deletes = worker->bulk->deletes,

@@ -11,7 +11,7 @@
 #include "broker/service/manage/shadow_source.h"
 #include "broker/service/manage/topic_walk.h"
 
-// Transactions create their topics themselves.
+// Refuses the names of transaction topics, since transactions create those themselves.
 static bool name_is_free(struct broker_manage_request *request, const struct broker_name *topic) {
     if (!topic->is_persistent || !broker_name_is_of_transactions(topic)) return true;
     return manage_request_refuse(request, BROKER_MANAGE_RESERVED_NAME,
@@ -22,7 +22,8 @@ static void refuse_existing(struct manage_job *job) {
     manage_refuse(job, BROKER_MANAGE_EXISTS, "This topic already exists");
 }
 
-// Follows the check that the properties have none of the broker's.
+// Adds the property that names the original in another cluster. Runs after the check that the
+// request has none of the broker's own properties.
 static void original_note(struct manage_job *job) {
     enum { ID_SIZE_MAX = 128 };
     struct broker_manage_request *request = job->request;

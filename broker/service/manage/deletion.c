@@ -66,7 +66,8 @@ static void refuse_source(struct manage_job *job, const char *source) {
                   "Delete forbidden. Topic %s is replicated to shadow topics.", source);
 }
 
-// Returns false after refusing the job.
+// Refuses the job, and returns false, if the topic has shadows, or is replicated and the request is
+// not forced.
 static bool has_no_copies(struct manage_job *job) {
     if (broker_shadows_exist(job->topic))
         refuse_source(job, job->topic->full);
@@ -119,7 +120,8 @@ static bool whole_needs_partition(const struct manage_job *job) {
     return is_marked;
 }
 
-// The partition would come back with offset 0, and groups would skip its new messages.
+// Refuses to delete a single partition of a topic with offsets: it would come back with offset 0,
+// and groups would skip its new messages.
 static void on_whole(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
@@ -283,8 +285,8 @@ static bool mark_clear(struct broker_steps *steps, json_t *record) {
     return true;
 }
 
-// The refusal is reported even if the mark stays: a deleted topic that is left can be deleted
-// again.
+// The refusal is reported even if the mark stays, since a topic that is left marked as deleted can
+// be deleted again.
 static void on_unmarked(struct broker_steps *steps, rt_err err) {
     (void)err;
     manage_finish(manage_job_of(steps));
@@ -425,7 +427,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     manage_visit_all(job, loaded_partitions_look, next_owner_ask);
 }
 
-// The copy of a shared store may lag behind the mark.
+// This cluster's copy of a shared store may not have the deletion mark yet.
 static void on_shared_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
@@ -440,9 +442,9 @@ static void on_shared_record(struct broker_steps *steps, rt_err err) {
     (job->partitions ? partitions_delete : manage_finish)(job);
 }
 
-// While a shared store is away, its copy lacks the partitioned topics that others have created.
-// A deletion from another cluster may arrive long after it was made, so it leaves the policies and
-// grants of a missing topic alone.
+// While a shared store is unreachable, its copy lacks the partitioned topics that others have
+// created. A deletion from another cluster may arrive long after it was made, so it leaves the
+// policies and grants of a missing topic alone.
 static void on_refused(struct manage_job *job) {
     const bool is_doubtful = deletion_of(job)->doubts_absence ||
                              !broker_partitions_are_current(broker_service_records(job->service));

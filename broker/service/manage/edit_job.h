@@ -38,7 +38,7 @@ static inline struct edit_job *edit_job_of_edit(struct broker_table_edit *edit) 
 
 // table_edits.c
 
-// Without items, it edits those of the request.
+// Starts the edit. If it has no items, those of the request are used.
 void edit_job_start(struct edit_job *self, struct broker_table_edit edit);
 bool edit_job_refuse(struct edit_job *self, rt_err err);  // Returns false if there is no error.
 void edit_job_end(struct broker_table_edit *edit, rt_err err);  // the `done` of the last edit
@@ -47,7 +47,8 @@ void edit_drop_if_empty(json_t **value);
 // user_removal.c
 
 bool edit_job_is_marked(const struct edit_job *self, struct rt_bytes user);
-// Removes the rights and then the entries of `removed`, which are marked, and ends the job.
+// Removes the rights and then the entries of the users in `removed`, which are marked, and ends the
+// job.
 void edit_job_remove_users(struct edit_job *self);
 
 #endif

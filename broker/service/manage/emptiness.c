@@ -52,7 +52,7 @@ void emptiness_check_partitions(struct manage_job *job, manage_fn *next) {
     topic_walk_start(job, &plan);
 }
 
-// STAGING TOPICS. Each is listed before it takes a message.
+// STAGING TOPICS. Each is listed in the metadata before it takes a message.
 
 static bool is_staging_of(const struct manage_job *job, struct rt_bytes encoded) {
     struct rt_buf full = {0}, target = {0};
@@ -109,8 +109,9 @@ void emptiness_announce(struct manage_job *job, broker_step_fn *next) {
     if (announcement_path(job)) broker_steps_create_ephemeral(&job->steps, next);
 }
 
-// The session may outlast an outage, so the removal goes on without the job and its deadline. If
-// the session has expired, the record may be that of the topic's next owner.
+// A removal of the deletion's record that goes on without the job and its deadline, since the
+// session may outlast an outage. If the session has expired, the record may be that of the topic's
+// next owner.
 static void on_withdrawn(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (err == RT_ETIMEDOUT)

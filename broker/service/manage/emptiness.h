@@ -4,15 +4,15 @@
 
 #include "broker/service/manage/job.h"
 
-// Returns false after refusing the job, if job->topic stores an entry or is about to. The answer
+// Refuses the job, and returns false, if job->topic stores an entry or is about to. The result
 // holds only during this turn of the topic's loop.
 bool emptiness_holds(struct manage_job *job);
-// Looks at each of job->partitions, and changes nothing.
+// Checks that each of job->partitions is empty. Changes nothing.
 void emptiness_check_partitions(struct manage_job *job, manage_fn *next);
 // Refuses a topic that has a staging topic (broker/names/staging_topics.h).
 void emptiness_check_staging_topics(struct manage_job *job, manage_fn *next);
 // Between these two calls no new staging topic with delayed messages is bound to the topic, which
-// has no partitions. `next` gets RT_EEXIST if another deletion is between them.
+// has no partitions. `next` gets RT_EEXIST if another deletion is announced.
 void emptiness_announce(struct manage_job *job, broker_step_fn *next);
 void emptiness_withdraw(struct manage_job *job, manage_fn *next);
 

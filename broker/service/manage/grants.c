@@ -5,7 +5,7 @@
 
 // READING
 
-// `roles` maps each role to its actions. `topic` NULL: they are those of the namespace.
+// `roles` maps each role to its actions on `topic`, or on the namespace if that is NULL.
 static void actions_list(json_t *roles, const char *topic, json_t *list) {
     const char *role;
     json_t *actions;

@@ -56,7 +56,8 @@ static void first_partition_done(struct manage_job *job) {
     topic_walk_next(job);
 }
 
-// A hold is copied, since its holders may be switched off. They create its dependents themselves.
+// Returns whether new partitions get a copy of the subscription. A hold is copied, since its
+// holders may be switched off; they create its dependents themselves.
 static bool is_copied(const char *name) {
     return !broker_label_is_own(rt_bytes_of(name)) || broker_label_is_hold(rt_bytes_of(name));
 }
@@ -77,8 +78,9 @@ static bool is_on_new_partition(struct manage_job *job) {
     return growth_of(job)->first_new && job->at >= growth_of(job)->first_new;
 }
 
-// A consumer may have created the subscription on a new partition without its filter and other
-// properties, or a failed growth with former ones.
+// Returns whether an existing subscription needs its properties set. A consumer may have created it
+// on a new partition without its filter and other properties, or a failed growth with outdated
+// ones.
 static bool needs_properties(struct manage_job *job, const json_t *item) {
     const char *name = json_string_value(json_object_get(item, "name"));
     return is_on_new_partition(job) && !broker_label_is_own(rt_bytes_of(name));
@@ -311,8 +313,8 @@ static void subscriptions_copy(struct manage_job *job) {
     partitions_walk(job, on_copied);
 }
 
-// Added partitions then take missing subscriptions themselves (broker/parts/added_partition.c), and
-// a deletion finds those of a failed growth.
+// Records the growth in the record, so that added partitions take missing subscriptions themselves
+// (broker/parts/added_partition.c), and a deletion finds the partitions of a failed growth.
 static void preparation_note(json_t *record, struct broker_partitions whole, json_int_t wanted) {
     if (!whole.added_from)
         json_object_set_new(record, BROKER_PARTITIONS_ADDED_FROM, json_integer(whole.count));
@@ -320,8 +322,8 @@ static void preparation_note(json_t *record, struct broker_partitions whole, jso
         json_object_set_new(record, BROKER_PARTITIONS_PREPARED, json_integer(wanted));
 }
 
-// In front of the preparation the record is written with its former number. That shows that the
-// number is current, and that it may be changed.
+// Before the preparation the record is written with its former number of partitions. That shows
+// that the number is current, and that it may be changed.
 static bool count_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     json_int_t wanted = job->request->partitions;
@@ -379,8 +381,9 @@ static void on_new_log(struct broker_steps *steps, rt_err err) {
     if (manage_log_path(job, job->at)) broker_steps_read(steps, on_new_log);
 }
 
-// In another cluster the replicator of each new partition asks until it sees the number. If all
-// these requests ran, the work would grow with the square of the partitions.
+// Returns whether GROWTHS_MAX growths of the topic are already running. The replicator of each new
+// partition in another cluster asks until it sees the number; if all these requests ran, the work
+// would grow with the square of the partitions.
 static bool is_surplus(const struct manage_job *job) {
     enum { GROWTHS_MAX = 4 };
     unsigned count = 0;
@@ -393,7 +396,8 @@ static bool is_surplus(const struct manage_job *job) {
     return count >= GROWTHS_MAX;
 }
 
-// Returns false after ending another cluster's request for a record that this one does not share.
+// Returns whether this cluster shares the record that another cluster's request is about. If not,
+// it ends the job.
 static bool is_shared(struct manage_job *job) {
     const char *made_ms = growth_of(job)->made_ms;
     if (made_ms && strcmp(made_ms, job->request->key) == 0 && job->name.is_persistent) return true;

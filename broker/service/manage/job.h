@@ -44,8 +44,8 @@ struct manage_job {
     uint32_t at;                                 // the number of the current partition
     struct broker_topic *topic;                  // kept open while a step of topic_walk.h runs
     json_t *scratch;                             // released at the end
-    // Runs on the first loop before a refusal is reported, to take changes back, and ends with
-    // manage_finish. NULL: there is nothing to take back.
+    // Runs on the first loop before a refusal is reported, to undo changes, and ends with
+    // manage_finish. NULL if there is nothing to undo.
     manage_fn *undo;
 
     // The state of helpers, in the arena.
@@ -83,9 +83,9 @@ void manage_finish(struct manage_job *job);
 void manage_finish_step(struct broker_steps *steps, rt_err err);  // a last step
 #define manage_refuse(job, ...) broker_steps_refuse(&(job)->steps, __VA_ARGS__)
 void manage_refuse_non_superuser(struct manage_job *job);
-// The `refused` of a job's steps.
+// The callback `refused` of a job's steps.
 void manage_on_refused(struct broker_steps *steps, enum broker_manage_error error, const char *why);
-// For checks before a job exists. Returns false.
+// Refuses a request in a check before its job exists. Returns false.
 bool manage_request_refuse(struct broker_manage_request *request, enum broker_manage_error error,
                            const char *why);
 
@@ -120,7 +120,7 @@ bool manage_is_system(const struct manage_job *job, struct rt_bytes local);
 bool manage_property_is_internal(const struct manage_job *job, const char *key);
 // Checks the settings of queues among the request's properties. Refuses the job if one is wrong.
 bool manage_settings_are_valid(struct manage_job *job);
-// Asks whether the caller has a permission on a topic; NULL: on the job's namespace.
+// Asks whether the caller has a permission on `topic`, or on the job's namespace if that is NULL.
 void manage_permit(struct manage_job *job, enum broker_action action,
                    const struct broker_name *topic, broker_step_fn *next);
 

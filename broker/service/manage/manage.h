@@ -42,15 +42,14 @@ enum broker_manage_action {
     // the first one. The same number completes a growth that was interrupted.
     BROKER_MANAGE_GROW,
 
-    // `topic`, `is_forced`, `is_global`. Its schema, its policies in this cluster and its grants go
-    // with it. With a deletion of broker/records/topic_identity.h as `value`, another partitioned
-    // topic
-    // than that one is refused with BROKER_MANAGE_EXISTS.
+    // `topic`, `is_forced`, `is_global`. Also deletes its schema, its policies in this cluster and
+    // its grants. If `value` is a deletion (broker/records/topic_identity.h), a partitioned topic
+    // that it does not cover is refused with BROKER_MANAGE_EXISTS.
     BROKER_MANAGE_DELETE,
     BROKER_MANAGE_DELETE_PLAIN,  // the same, but refuses a partitioned topic
-    // The same, but refuses any other. With `is_local`, another cluster is deleting the record that
-    // was made at the time `key`. If this cluster shares that record, it deletes only its
-    // partitions.
+    // Like BROKER_MANAGE_DELETE, but refuses a topic that is not partitioned. With `is_local`,
+    // another cluster is deleting the record that was made at the time `key`. If this cluster
+    // shares that record, it deletes only its partitions.
     BROKER_MANAGE_DELETE_PARTITIONED,
     BROKER_MANAGE_DELETE_RECORDS,  // `topic`: deletes only its schema, policies and grants
 
@@ -68,7 +67,7 @@ enum broker_manage_action {
 
     // `tenant`, `space`, `namespace_policy`, `value` -> `value`, completed. Stores nothing.
     BROKER_MANAGE_CHECK_NAMESPACE_POLICY,
-    // The same for all policies in `value`, the record of a new namespace.
+    // Like the previous action, for all policies in `value`, the record of a new namespace.
     BROKER_MANAGE_CHECK_NAMESPACE,
 
     // `tenant`, `space` -> `value`: an array of the permissions. Each has "role", and either
@@ -85,10 +84,11 @@ enum broker_manage_action {
     BROKER_MANAGE_LIST_NAMESPACES,
     BROKER_MANAGE_CREATE_NAMESPACE,  // `tenant`, `space`; a superuser gets a missing tenant, too
     BROKER_MANAGE_DELETE_NAMESPACE,  // the same; BROKER_MANAGE_IN_USE: it has topics
-    // The same and `value`, an object of strings; null removes a property. Keeps the others.
+    // `tenant`, `space`, `value` (an object of strings; null removes a property). Other properties
+    // stay.
     BROKER_MANAGE_SET_NAMESPACE_PROPERTIES,
     // `tenant`, `space`, `value` (an object whose keys are decimal ids of queues). Changes nothing.
-    // BROKER_MANAGE_IN_USE: a user's topic would outlast the deletion of these queues.
+    // Fails with BROKER_MANAGE_IN_USE if a user's topic would outlast the deletion of these queues.
     BROKER_MANAGE_CHECK_QUEUE_TOPICS,
 
     BROKER_MANAGE_ACTIONS
@@ -105,7 +105,7 @@ struct broker_manage_result {
     uint32_t partitions;  // 0: the topic is not partitioned
     json_t *value;
 
-    // BROKER_MANAGE_ELSEWHERE: the HTTP addresses of the broker to ask next; "": none.
+    // With BROKER_MANAGE_ELSEWHERE, the HTTP addresses of the broker to ask next; "" for none.
     const char *web_url, *web_url_tls;
     bool is_authoritative;  // for the request to that broker
 };

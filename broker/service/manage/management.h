@@ -29,8 +29,9 @@ struct broker_management {
     struct broker_definitions *definitions;
     void (*note)(struct broker_service *service, struct rt_bytes space, const char *kind,
                  const char *key, bool is_explicit);
-    // On the first loop. RT_OK: the caller removes the right. RT_EEXIST: another cluster has given
-    // it after the removal, so it stays. RT_EAGAIN: the caller reads the right again later.
+    // Called on the first loop. With RT_OK the caller removes the right. With RT_EEXIST it stays,
+    // since another cluster has given it after the removal. With RT_EAGAIN the caller reads the
+    // right again later.
     rt_err (*withdraw)(struct broker_service *service, const struct broker_withdrawal *withdrawal);
 
     struct rt_list jobs;     // private from here
@@ -41,7 +42,7 @@ struct broker_management {
 
 // Its memory has to stay until all services have closed. Until the start, requests are refused.
 void broker_management_init(struct broker_management *management);
-// All loops have their topics now.
+// Called when all loops have their topics.
 void broker_management_start(struct broker_management *management, struct broker_service *first);
 // Refuses new requests, and ends the steps of those under way.
 void broker_management_stop(struct broker_management *management);

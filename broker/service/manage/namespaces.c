@@ -1,5 +1,5 @@
-// Lists namespaces, and sets their properties. The admin API has the rules for creating and
-// deleting them, so this broker asks its own.
+// Lists namespaces, and sets their properties. The rules for creating and deleting them are in the
+// admin API, so this broker calls its own admin API for that.
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 
@@ -54,7 +54,7 @@ static void namespace_ask(struct manage_job *job, const char *method, manage_fn 
     manage_owner_ask(job, &call, answered);
 }
 
-// 409: another request has created the tenant meanwhile.
+// Status 409 means that another request has created the tenant meanwhile.
 static void on_tenant_created(struct manage_job *job) {
     const char *why;
     if (!broker_peer_is_ok(&job->peer) && broker_peer_refusal(&job->peer, &why) != 409)
@@ -62,7 +62,8 @@ static void on_tenant_created(struct manage_job *job) {
     namespace_ask(job, "PUT", on_answer);
 }
 
-// 404: the tenant is missing. The new one has no administrator, and may use only this cluster.
+// Status 404 means that the tenant is missing. It is created without an administrator, and may use
+// only this cluster.
 static void on_first_creation(struct manage_job *job) {
     const char *why;
     if (broker_peer_is_ok(&job->peer) || !job->is_superuser ||

@@ -28,7 +28,8 @@ uint32_t new_topics_partitions_max(const struct manage_job *job) {
     return broker_partitions_max(job->service->config->partitions_max);
 }
 
-// THE LIMIT of topics of a tenant. A topic that exists, or is a partition of one, needs no room.
+// THE LIMIT of topics of a tenant. A topic that exists, or is a partition of one, needs no
+// capacity.
 
 static void on_claimed(void *owner, rt_err err, const char *why) {
     struct manage_job *job = owner;
@@ -104,7 +105,8 @@ void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *n
     if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_namespace);
 }
 
-// THE LOGS OF PARTITIONS. That of a shadow topic's partition names the partition that it follows.
+// THE LOGS OF PARTITIONS. The log of a shadow topic's partition names the partition that it
+// follows.
 
 void new_topics_note_source(struct manage_job *job, const json_t *properties) {
     const char *source = json_string_value(json_object_get(properties, BROKER_SHADOW_SOURCE));
@@ -125,9 +127,9 @@ void new_topics_create_log(struct manage_job *job, struct proto_ml_property *pro
 
 static void next_log_create(struct manage_job *job);
 
-// The logs behind that of a step are created along with it, so that they share a sync of the
-// metadata service. They are sent first, and canceled when the step ends. The next step takes the
-// first one that has not succeeded.
+// The logs after that of a step are created along with it, so that they share a sync of the
+// metadata service. Their requests are sent first, and canceled when the step ends. The next step
+// takes the first log that was not created.
 enum { WINDOW_LOGS = 63 };
 
 struct log_window {
@@ -165,7 +167,8 @@ static void on_log(struct broker_steps *steps, rt_err err) {
     window_advance(job);
 }
 
-// The path of the steps is that of the partition job->at. The first step makes the parents alone.
+// The path of the steps is that of the partition job->at. The first step runs alone, since it
+// creates the parents.
 static void window_open(struct manage_job *job) {
     struct log_window *window = new_topics_of(job)->window;
     bool is_alone = !job->at || new_topics_of(job)->shadow_source || *job->steps.is_stopping;

@@ -18,9 +18,9 @@ static inline struct new_topics_job *new_topics_of(struct manage_job *job) {
     return rt_container_of(job, struct new_topics_job, job);
 }
 
-// Returns false after refusing a partitioned topic with the name of a partition.
+// Refuses the job, and returns false, if a partitioned topic would have the name of a partition.
 bool new_topics_name_fits(struct manage_job *job);
-// Returns false after refusing the job, if the partitioned topic is marked as deleted: its deletion
+// Refuses the job, and returns false, if the partitioned topic is marked as deleted: its deletion
 // would leave new partitions behind, and clients could publish to them.
 bool new_topics_may_add_to(struct manage_job *job, struct broker_partitions whole);
 uint32_t new_topics_partitions_max(const struct manage_job *job);

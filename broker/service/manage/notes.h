@@ -9,8 +9,8 @@
 #include "broker/records/partitions.h"
 #include "broker/service/manage/management.h"
 
-// Notes the topic that `topic` is or belongs to. With a `subscription`, notes that one instead; an
-// empty one stands for all.
+// Notes a change of the topic that `topic` is or belongs to. With a `subscription`, notes a change
+// of that subscription instead; an empty one stands for all.
 static inline void broker_topic_note(struct broker_service *service,
                                      const struct broker_name *topic,
                                      const struct rt_bytes *subscription, bool is_explicit) {

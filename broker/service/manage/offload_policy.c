@@ -45,7 +45,8 @@ static bool members_take(struct manage_job *job, json_t *policy) {
     return true;
 }
 
-// The events of topic policies have the priority as an enum, without the spelling of broker.conf.
+// Converts the read priority to the enum name that the events of topic policies have, since they do
+// not take the spelling of broker.conf.
 static bool priority_take(struct manage_job *job, json_t *policy) {
     static const char member[] = "managedLedgerOffloadedReadPriority";
     static const char *const names[][2] = {{"BOOKKEEPER_FIRST", "bookkeeper-first"},

@@ -12,7 +12,7 @@ bool manage_owner_is_self(const struct manage_job *job, const struct broker_name
     return broker_owners_have(job->service->topics->owners, job->service->loop, &ask);
 }
 
-// RT_ENOTFOUND: the namespace does not exist, so any broker may handle the topic.
+// RT_ENOTFOUND means that the namespace does not exist, so any broker may handle the topic.
 static void on_owner(struct broker_ask *ask, rt_err err) {
     struct manage_job *job = rt_container_of(ask, struct manage_job, ask);
     bool is_elsewhere =

@@ -10,10 +10,10 @@
 // broker does. Otherwise continues with `elsewhere` on the first loop. `name` lives in the arena.
 void manage_owner_find(struct manage_job *job, const struct broker_name *name, bool only_looks,
                        manage_fn *here, manage_fn *elsewhere);
-// Whether this broker is known to own the topic, without a question.
+// Whether this broker is known to own the topic, without a lookup.
 bool manage_owner_is_self(const struct manage_job *job, const struct broker_name *name);
 
-// The rest is for `elsewhere`.
+// The rest of this header is for use in `elsewhere`.
 
 struct manage_peer_call {
     const char *method;
@@ -29,8 +29,8 @@ void manage_owner_ask(struct manage_job *job, const struct manage_peer_call *cal
                       manage_fn *answered);
 // Refuses the job with the status and the reason of the answer.
 void manage_owner_refuse(struct manage_job *job);
-// Returns false after refusing the job, if the answer is neither a success with JSON nor 404.
-// `answer` is NULL for 404, else a new reference.
+// Refuses the job, and returns false, if the reply is neither a success with JSON nor 404. `answer`
+// is NULL for 404, else a new reference.
 bool manage_owner_stats(struct manage_job *job, json_t **answer);
 // Lets the owner carry out the whole request, and ends the job with its answer. If the caller
 // redirects its clients, the job ends with BROKER_MANAGE_ELSEWHERE instead.

@@ -24,7 +24,8 @@ struct broker_peer_client {
     bool is_stopping;                   // private from here
     uint64_t stopping_ns;               // when the broker began to stop
 };
-// A request may take a minute. Requests that begin after this call have a few seconds together.
+// Shortens the timeouts for the broker's stop: instead of a minute each, requests that begin after
+// this call have a few seconds together.
 void broker_peer_client_stop(struct broker_peer_client *client, struct rt_loop *loop);
 // Returns the HTTP address of a broker; https if this broker prefers TLS or there is no other
 // address.

@@ -9,7 +9,8 @@
 
 enum policy_way { POLICY_OF_NAMESPACE, POLICY_OF_TOPIC, POLICY_IN_RECORD };
 
-// What the values name, and is looked up after they were checked. Borrows from the request's value.
+// The things that the values name, which are looked up after the values were checked. Borrows from
+// the request's value.
 struct policy_check {
     enum policy_way way;
     const json_t *clusters[2];  // of replication, and those allowed for it
@@ -57,7 +58,7 @@ static void value_refuse(struct manage_job *job, const struct broker_policy *pol
                       "%s", why);
 }
 
-// Returns false after refusing the job.
+// Checks the value against the broker's limits. Returns false after refusing the job.
 static bool limits_check(struct manage_job *job, const struct broker_policy *policy,
                          json_t *value) {
     const struct broker_config *config = job->service->config;
@@ -316,7 +317,7 @@ static bool grants_are_valid(const json_t *grants, unsigned depth,
     return json_is_object(grants);
 }
 
-// Checks what is no row in the table of policies, and how policies fit together.
+// Checks the members that have no row in the table of policies, and how policies fit together.
 static bool record_check(struct manage_job *job) {
     const json_t *record = job->request->value, *auth = json_object_get(record, "auth_policies");
     struct rt_why why = {{0}};

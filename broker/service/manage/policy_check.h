@@ -10,8 +10,8 @@
 #include "broker/catalog/policies/policies.h"
 #include "broker/service/manage/job.h"
 
-// The request's `value` is the new value of a topic's policy; NULL: it is removed. Replaces it by
-// the completed value and continues with `next`, or refuses the job.
+// Checks the request's `value`, the new value of a topic's policy, or NULL for a removal. Replaces
+// it by the completed value and continues with `next`, or refuses the job.
 void policy_check_topic(struct manage_job *job, const struct broker_policy *policy,
                         manage_fn *next);
 // Whether the caller may change this policy of a topic at all.

@@ -1,4 +1,4 @@
-// Rules between policies, and the names of those of a topic. The check of policy_check.h uses them,
+// Rules between policies, and the names of topic policies. The check of policy_check.h uses them,
 // and so does code that has to apply them again to a record that it is changing.
 #ifndef GEMINGA_BROKER_SERVICE_MANAGE_POLICY_RULES_H
 #define GEMINGA_BROKER_SERVICE_MANAGE_POLICY_RULES_H
@@ -11,8 +11,8 @@ extern const struct broker_policy broker_policy_of_one_subscription, broker_poli
 // Finds a policy of a topic, or of one of its subscriptions, by its name. NULL: there is none.
 const struct broker_policy *broker_topic_policy_find(const char *name, bool is_of_subscription);
 
-// Returns the kind of backlog quota with this name; for NULL, that of the size. NULL: it is
-// unknown.
+// Returns the kind of backlog quota with this name, or NULL if it is unknown. A NULL name means the
+// quota for the size.
 const char *broker_quota_kind(const char *name);
 // Whether retention exceeds the quota for the size of backlogs, as Pulsar demands: a larger quota
 // is never reached. `quotas` maps kinds to quotas.

@@ -35,7 +35,7 @@ static void refuse_internal(struct manage_job *job, const char *key) {
                   "The broker needs the property %s: it cannot be changed", key);
 }
 
-// Without `job` the broker's own properties count, too.
+// If `job` is NULL, the broker's own properties count, too.
 static size_t properties_size(const struct manage_job *job, json_t *properties, json_t *except) {
     enum { PAIR_BYTES = 8 };  // around a key and a value
     const char *key;
@@ -48,7 +48,8 @@ static size_t properties_size(const struct manage_job *job, json_t *properties, 
     return size;
 }
 
-// The rest of a topic's record is for its ledgers. Properties above the limit may still shrink.
+// Properties may take 1/RECORD_SHARE of a topic's record; the rest is for its ledgers. Properties
+// above the limit may still shrink.
 static bool properties_fit(struct manage_job *job, json_t *stored) {
     enum { RECORD_SHARE = 8 };
     json_t *given = job->request->value;

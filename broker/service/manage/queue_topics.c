@@ -30,7 +30,8 @@ static void topic_refuse(struct manage_job *job) {
                   job->full, current_topic(job));
 }
 
-// With `queue_ids` NULL: whether the topic has any queue.
+// Returns whether the topic is deleted with one of these queues. If `queue_ids` is NULL, returns
+// whether it has any queue.
 static bool ends_with_queue(const struct proto_ml_info *info, const json_t *queue_ids) {
     bool has_queue = false;
     for (size_t i = 0; i < info->property_count; i++) {
@@ -45,7 +46,7 @@ static bool ends_with_queue(const struct proto_ml_info *info, const json_t *queu
     return has_queue;
 }
 
-// RT_EBUSY: the topic would outlast the queues.
+// Fails with RT_EBUSY if the topic would outlast the queues.
 static rt_err record_check(struct rt_bytes stored, const json_t *queue_ids) {
     struct rt_arena arena = {0};
     struct broker_log_record record;

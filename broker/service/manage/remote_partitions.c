@@ -87,7 +87,8 @@ static void on_answer(struct replication_web_request *request) {
     bool exists = status == 409 && !remote->all->grows;
     remote->is_requesting = false;
     rt_buf_fini(&request->answer);
-    // Apache's brokers and earlier releases take only the number.
+    // Retries without the configs, since Apache's brokers and earlier releases accept only the
+    // number.
     if (status >= 300 && !exists && remote->sends_configs &&
         rt_timer_is_armed(&remote->all->timeout))
         return request_send(remote, false);
@@ -127,7 +128,7 @@ static void request_send(struct remote *remote, bool sends_configs) {
     rt_buf_fini(&body);
 }
 
-// Apache's brokers and earlier releases lack the route.
+// Status 404 or 405 is no failure, since Apache's brokers and earlier releases lack the route.
 static void on_deleted(struct replication_web_request *request) {
     struct remote *remote = rt_container_of(request, struct remote, request);
     struct remote_partitions *all = remote->all;
@@ -276,7 +277,7 @@ static bool has_failed(struct broker_steps *steps, rt_err err) {
     return true;
 }
 
-// Puts the properties for the copies into the job's `scratch`.
+// Puts the properties for the topic's copies in other clusters into the job's `scratch`.
 static void on_own_record(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     json_t *properties = job->request->value;

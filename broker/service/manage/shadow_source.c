@@ -26,7 +26,8 @@ static void on_permit(struct broker_steps *steps, rt_err err) {
                   (int)job->source.full.size, (const char *)job->source.full.data);
 }
 
-// Returns false after refusing the job.
+// Refuses the job, and returns false, if the properties include an internal one that a client may
+// not set.
 static bool properties_are_open(struct manage_job *job, json_t *properties) {
     const char *key;
     json_t *value;
@@ -46,7 +47,7 @@ void shadow_source_check(struct manage_job *job, json_t *properties, manage_fn *
     struct rt_buf full = {0};
     if (!properties_are_open(job, properties)) return;
     if (!value) return next(job);
-    // Brokers would obey the messages of the source, for example as policies.
+    // Brokers would act on the messages of the source, for example as policies.
     if (broker_topic_is_internal(&job->name))
         return manage_refuse(job, BROKER_MANAGE_INVALID, "A system topic cannot be a shadow topic");
     broker_name_complete(rt_bytes_of(given ? given : ""), &full);

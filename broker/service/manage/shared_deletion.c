@@ -59,7 +59,7 @@ static bool deletion_add(struct broker_steps *steps, json_t *stored) {
                          BROKER_DEFINITION_EVENT);
 }
 
-// Returns true after refusing the job.
+// Refuses the job, and returns true, after any error but RT_ENOTFOUND.
 static bool has_failed(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND) broker_steps_refuse_err(steps, err, NULL);
     return err && err != RT_ENOTFOUND;

@@ -274,7 +274,7 @@ static bool is_prerequisite(const char *path) {
            meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/clusters"));
 }
 
-// A read that finds no topic syncs for the same reason.
+// A read that finds no topic syncs, too, since this broker's metadata server may lag.
 static bool is_of_topic(const char *path) {
     return meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/partitioned-topics")) ||
            meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/managed-ledgers"));
@@ -331,8 +331,8 @@ static bool can_be_frozen(const char *path) {
            !meta_path_is_within(bytes, RT_BYTES_LITERAL("/admin/partitioned-topics"));
 }
 
-// While a shared store is away, its copy refuses to create a record that it has. Another broker may
-// have deleted that record since.
+// Turns RT_EEXIST into RT_ETIMEDOUT. While a shared store is unreachable, its copy refuses to
+// create a record that it has, but another broker may have deleted that record since.
 static void on_doubtful_change(struct meta_record_op *op, rt_err err) {
     on_record(op, err == RT_EEXIST ? RT_ETIMEDOUT : err);
 }

@@ -20,8 +20,9 @@
 struct broker_operator_call;
 struct broker_steps;
 struct meta_record_arguments;
-// Runs once, never before the function that began the step has returned. RT_ETIMEDOUT: the metadata
-// service did not answer. RT_ECANCELED: the broker is stopping. RT_EREADONLY: policies are frozen.
+// Runs once, never before the function that began the step has returned. Gets RT_ETIMEDOUT if the
+// metadata service did not reply, RT_ECANCELED if the broker is stopping, and RT_EREADONLY if
+// policies are frozen.
 typedef void broker_step_fn(struct broker_steps *steps, rt_err err);
 typedef void broker_steps_fn(struct broker_steps *steps);
 // Changes the JSON object of a record. Returns false if it has refused the request, or has gone on
@@ -95,17 +96,19 @@ bool broker_steps_repeat(struct broker_steps *steps, uint64_t end_ns, broker_ste
 
 // STEPS ON THE METADATA
 
-// Set `path`. Return false after refusing the request, if a part of the path is invalid ("..", "").
+// These set `path`. They refuse the request, and return false, if a part of the path is invalid
+// ("..", "").
 bool broker_steps_path(struct broker_steps *steps, const char *format, ...) RT_PRINTF(2, 3);
 bool broker_steps_path_v(struct broker_steps *steps, const char *format, va_list args)
     RT_PRINTF(2, 0);
 
 void broker_steps_read(struct broker_steps *steps, broker_step_fn *next);
-// The same, but the result includes every change that another broker has made so far.
+// Like broker_steps_read, but the result includes every change that another broker has made so far.
 void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_list(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, broker_step_fn *next);
-// The same for a topic. RT_ENOTFOUND: its namespace is deleted, or being deleted.
+// Like broker_steps_create, for a topic. Fails with RT_ENOTFOUND if its namespace is deleted, or
+// being deleted.
 void broker_steps_create_topic(struct broker_steps *steps, struct rt_bytes record,
                                broker_step_fn *next);
 // Creates an empty record that ends with the session. Not for the paths of a shared store.
@@ -125,8 +128,8 @@ void broker_steps_permit(struct broker_steps *steps, const struct broker_permit 
 // Ends the step on the metadata, if one is under way, with RT_ECANCELED.
 void broker_steps_cancel(struct broker_steps *steps);
 
-// Returns the record that was read, to be released by the caller. NULL: it is no JSON object, and
-// the request was refused.
+// Returns the record that was read, to be released by the caller. If it is no JSON object, refuses
+// the request and returns NULL.
 json_t *broker_steps_record(struct broker_steps *steps);
 json_t *broker_steps_names(struct broker_steps *steps);  // the listed names, decoded and sorted
 // Converts the result of reading a namespace's record: RT_ENOTFOUND becomes RT_OK and an empty

@@ -8,13 +8,14 @@
 
 // Policies for all clusters have the flag `is_global`. One operation of a job at a time.
 
-// Continues with the policies in the data of the steps' record. RT_ENOTFOUND: the topic has none.
+// Continues with the policies in the data of the steps' record. Fails with RT_ENOTFOUND if the
+// topic has none.
 void stored_policies_read(struct manage_job *job, bool is_global, broker_step_fn *next);
 // `edit` changes the policies as for broker_steps_update, never refuses, and may be called again.
-// NULL: removes all.
+// If it is NULL, all policies are removed.
 void stored_policies_update(struct manage_job *job, bool is_global, broker_change_fn *edit,
                             broker_step_fn *next);
-// Returns the reason why stored_policies_update failed; "": the error says it all.
+// Returns the reason why stored_policies_update failed, or "" if the error code says it all.
 const char *stored_policies_trouble(const struct manage_job *job);
 
 #endif

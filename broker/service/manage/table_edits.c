@@ -214,7 +214,8 @@ static size_t rules_count(const json_t *rules) {
     return count;
 }
 
-// Each rule is compared with all of its principal, in one turn of the loop.
+// The number of rules is limited, since each is compared with all rules of its principal in one
+// turn of the loop.
 static rt_err rules_merge(struct broker_table_edit *edit, size_t item, json_t **value,
                           struct rt_why *why) {
     struct edit_job *self = edit_job_of_edit(edit);
@@ -350,7 +351,7 @@ static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **u
     bool is_own = !self->job.is_superuser && !self->job.request->is_permitted;
     const char *fault = *user ? NULL : broker_user_name_fault(edit->items[item].key);
     if (*user && has_action(given, "remove")) return removal_mark(*user);
-    // A broker that does not know the mark may have set a password beside it.
+    // A broker that does not know the removal mark may have set a password beside it.
     if (json_object_get(*user, "password")) json_object_del(*user, BROKER_REMOVAL_MARK);
     if (json_object_get(*user, BROKER_REMOVAL_MARK))
         return deletes_verifiers(given)
@@ -393,8 +394,8 @@ static bool may_be_demoted(const struct edit_job *self, struct rt_bytes name) {
     return false;
 }
 
-// Finds a superuser that stays after the request; RT_ENOTFOUND: there is none. The write relies on
-// a stored one, which a request at another broker may be removing.
+// Finds a superuser that stays after the request, or fails with RT_ENOTFOUND. If it is a stored
+// one, the write is made to rely on it, since a request at another broker may be removing it.
 static rt_err other_superuser_find(struct edit_job *self) {
     const struct broker_table *users;
     const struct broker_entry *entry = NULL;
@@ -515,7 +516,8 @@ static void password_make_next(struct edit_job *self) {
                                                     .done = on_users_edited});
 }
 
-// A proxy names any role, so it needs the right to change any password.
+// Returns whether the request only changes the caller's own password. A proxy can name any role, so
+// it needs the right to change any password.
 static bool changes_own_password(const struct manage_job *job) {
     if (job->proxy && !broker_auth_is_superuser(job->service->auth, job->proxy, job->lists.proxy))
         return false;
@@ -528,7 +530,7 @@ static bool changes_own_password(const struct manage_job *job) {
                2u + (has_action(given, "change") || has_action(given, "put"));
 }
 
-// Each of these requests has a thread while it hashes.
+// Limits the requests that change an own password, since each has a thread while it hashes.
 static bool own_passwords_are_many(const struct manage_job *job) {
     size_t count = 0;
     rt_list_each (link, &job->management->jobs) {

@@ -23,7 +23,8 @@ struct policy_job {
     bool changes;
     bool reads_global;  // the topic has no such policy for this cluster
     size_t checked;  // how many of the shadow topics in `value` were checked
-    // The next of these shadow topics, and later the topic whose owner has to answer.
+    // The name of the shadow topic that is checked next, and later of the topic whose owner has to
+    // reply.
     struct broker_name name;
 };
 
@@ -131,7 +132,8 @@ static void scratch_return(struct manage_job *job) {
     manage_finish(job);
 }
 
-// The configs and defaults of a topic that is read by offset are in no policy.
+// Returns the retention in effect. For a topic that is read by offset it comes from configs and
+// defaults, which are in no policy.
 static void retention_return(struct manage_job *job) {
     if (!broker_topic_is_read_by_offset(job->topic)) return scratch_return(job);
     const struct broker_retention retention = broker_topic_retention(job->topic);
@@ -160,7 +162,8 @@ static void value_return(struct manage_job *job, json_t *value) {
     manage_finish(job);
 }
 
-// The rules for schemas do not come from one member. Returns NULL for any other policy.
+// Returns a schema rule in effect, which does not come from a single member. Returns NULL for any
+// other policy.
 static json_t *schema_rule_in_force(struct manage_job *job, const json_t *record) {
     const struct broker_policy *policy = own_of(job)->policy;
     struct broker_settings settings = job->service->topics->spaces.settings;
@@ -254,7 +257,8 @@ static void local_removed(struct broker_steps *steps, rt_err err) {
     all_remove(job, true, policy_changed);
 }
 
-// Topics read global policies only from __change_events, so a record of them would have no effect.
+// Topics read global policies only from __change_events, so storing them in a record would have no
+// effect.
 static void policy_write(struct manage_job *job) {
     const struct topic_policies *events = job->service->topics->policies;
     if (job->request->is_global && own_of(job)->value && events &&
@@ -265,8 +269,9 @@ static void policy_write(struct manage_job *job) {
     stored_policies_update(job, job->request->is_global, policy_change, policy_changed);
 }
 
-// Retention has to exceed the backlog quota. The one that the job does not set is the topic's or
-// else the namespace's. Returns false if the record does not have it; else the job has gone on.
+// Checks that retention exceeds the backlog quota. Whichever of the two the job does not set comes
+// from the topic, or else from the namespace. Returns false if the record does not have it;
+// otherwise the job has gone on.
 static bool counterpart_compare(struct manage_job *job, rt_err err, bool is_of_topic) {
     const struct policy_job *own = own_of(job);
     bool sets_quota = own->policy->value == &broker_value_quota;
@@ -370,7 +375,7 @@ static void whole_found(struct broker_steps *steps, rt_err err) {
     if (manage_log_path(job, -1)) broker_steps_read(steps, plain_found);
 }
 
-// A change may follow the creation of the topic at another broker.
+// A change reads the current record, since the topic may just have been created at another broker.
 static void topic_find(struct manage_job *job) {
     if (!manage_partitions_path(job)) return;
     (own_of(job)->changes ? broker_steps_read_current : broker_steps_read)(&job->steps,

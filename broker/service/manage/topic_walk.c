@@ -17,7 +17,7 @@ static void owner_find(struct manage_job *job);
 
 // FAILURES
 
-// A missing topic was not created: its namespace is missing, or does not allow it.
+// Reports why a missing topic was not created: its namespace is missing, or does not allow it.
 static void on_namespace(struct broker_steps *steps, rt_err err) {
     if (err) return broker_steps_refuse_err(steps, err, "Namespace not found");
     broker_steps_refuse(steps, BROKER_MANAGE_INVALID,

@@ -1,7 +1,7 @@
-// Removes users. The first edit has replaced their entries by a mark. The removal is noted next,
-// which ends their MQTT sessions. Their rules, grants, places among administrators, MQTT patterns
-// and groups follow, and the entries go last. So an interrupted removal leaves a user that is
-// listed, cannot log in, and can only be removed again.
+// Removes users. The first edit has replaced their entries by a mark. Next the removal is recorded,
+// which ends their MQTT sessions. Then their rules, grants, administrator roles, MQTT patterns and
+// groups are removed, and the entries last. So an interrupted removal leaves a user that is listed,
+// cannot log in, and can only be removed again.
 #include <string.h>
 
 #include "broker/auth/own_login.h"
@@ -14,7 +14,7 @@
 #include "broker/service/manage/table_edits.h"
 #include "runtime/machine.h"
 
-// All brokers and gateways close the connections of a lost password within this time.
+// All brokers and gateways close the connections of a removed password within CLOSING_MS.
 enum { CLOSING_MS = 2000 };
 // Polled because a stop only sets a flag for the jobs that run.
 enum { STOP_POLL_MS = 100 };
@@ -22,7 +22,8 @@ enum { KEEPER_WAITS_MAX = 600 };
 // Polled because the keeper of a replicated right works in the background, and only a repeated
 // request shows its result.
 enum { KEEPER_POLL_MS = 50 };
-// A bucket with more entries than this forgets the removals that are older than KEPT_DAYS.
+// A bucket with more than CROWDED_BUCKET entries forgets the removals that are older than
+// KEPT_DAYS.
 enum { CROWDED_BUCKET = 1024, KEPT_DAYS = 30 };
 enum { TENANT_DEPTH = 1, DEPTH_MAX = 3 };  // Names of the first version have a cluster, too.
 
@@ -37,7 +38,7 @@ static struct edit_job *self_of(struct broker_steps *steps) {
     return edit_job_of(manage_job_of(steps));
 }
 
-// The job's `scratch` has the names as keys.
+// The job's `scratch` has the names of the removed users as keys.
 static bool is_removed(const struct edit_job *self, const char *role) {
     return role && json_object_get(self->job.scratch, role);
 }
@@ -51,7 +52,8 @@ static void closing_step(struct rt_timer *timer) {
     if (self->job.management->is_stopping) return (void)edit_job_refuse(self, RT_ECANCELED);
     self->waited_ms += STOP_POLL_MS;
     if (self->waited_ms < CLOSING_MS) return rt_timer_after(timer, STOP_POLL_MS * RT_NS_PER_MS);
-    // Another cluster, or a broker that does not know the mark, may have replaced it.
+    // Another cluster, or a broker that does not know the removal mark, may have replaced the mark
+    // by a password.
     for (size_t i = 0; i < self->removal_count; i++) {
         const struct broker_user *user;
         if (!broker_user_find(broker_service_tables(self->job.service),
@@ -70,7 +72,8 @@ static void closing_await(struct edit_job *self, manage_fn *closed) {
     rt_timer_after(&self->closing, STOP_POLL_MS * RT_NS_PER_MS);
 }
 
-// SHARED RIGHTS. If another cluster has removed the user, a namesake may have rights already.
+// SHARED RIGHTS. If another cluster has removed the user, a new user of that name may have rights
+// already.
 
 // Returns whether this job replaces the definition by `rest`.
 static bool right_withdraw(struct edit_job *self, const char *space, const char *kind,
@@ -149,7 +152,8 @@ static void spaces_list(struct edit_job *self, enum broker_table_kind kind) {
         self->spaces[i] = rt_arena_text(self->job.arena, broker_tables_space(tables, kind, i));
 }
 
-// GROUPS AND TRANSACTIONAL IDS. They follow the grants, without which the role claims no more.
+// GROUPS AND TRANSACTIONAL IDS. They are handled after the grants, without which the role can claim
+// no more.
 
 // A name without an owner is open to all grants, so it passes to a role that no client has.
 static rt_err owner_replace(struct broker_table_edit *edit, size_t item, json_t **value,
@@ -235,8 +239,8 @@ static bool map_strip(struct edit_job *self, json_t *roles, const char *topic) {
     return has_changed;
 }
 
-// A subscription without roles is open to all consumers, so one keeps a role that no client has.
-// That role is stored before a keeper can take the last other one.
+// A subscription without roles is open to all consumers, so one that would lose its last role gets
+// a role that no client has. That role is stored before a keeper can remove the last other one.
 static bool subscription_strip(struct edit_job *self, const char *name, json_t *roles) {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(roles); i++)
@@ -269,7 +273,7 @@ static bool grants_strip(struct edit_job *self, json_t *grants) {
     return has_changed;
 }
 
-// As with rules, what denies something stays.
+// Removes the permissions of the users' patterns. As with rules, denials stay.
 static bool patterns_strip(const struct edit_job *self, json_t *patterns) {
     bool has_changed = false;
     for (size_t i = json_array_size(patterns); i-- > 0;) {
@@ -283,7 +287,7 @@ static bool patterns_strip(const struct edit_job *self, json_t *patterns) {
     return has_changed;
 }
 
-// THE WALK over tenants and namespaces. Each list syncs, so no read behind it is outdated.
+// THE WALK over tenants and namespaces. Each list syncs, so no read after it is outdated.
 
 static void place_begin(struct manage_job *job);
 
@@ -389,7 +393,7 @@ static void denials_keep(const json_t *from, const char *kind, const char *membe
     }
 }
 
-// The role may still log in by a token or a certificate, so what denies it something stays.
+// Keeps only the denials, since the role may still log in by a token or a certificate.
 static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **value,
                           struct rt_why *why) {
     json_t *kept = json_object();
@@ -444,7 +448,8 @@ static void space_strip_next(struct manage_job *job) {
                                                     .merge = rules_strip, .done = on_stripped});
 }
 
-// THE NOTE OF THE REMOVAL (broker/auth/removals.h). Items behind those of the users are old notes.
+// THE NOTE OF THE REMOVAL (broker/auth/removals.h). The items after those of the users are old
+// notes.
 
 static int64_t wall_ms(const struct edit_job *self) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(self->job.service->loop)) / RT_NS_PER_MS);
@@ -458,7 +463,8 @@ static rt_err removal_note(struct broker_table_edit *edit, size_t item, json_t *
     json_t *next = NULL;
     (void)why;
     if (item < self->removal_count) {
-        // Another request may have ended the removal, and a namesake may have sessions.
+        // Another request may have ended the removal, and a new user of that name may have
+        // sessions.
         const int64_t generation = marked_generation(self, rt_bytes_of(self->removed[item]));
         if (generation < 0 || !is_removed(self, self->removed[item])) return RT_OK;
         next = json_pack("{sI sI}", "ms", (json_int_t)(now_ms > former_ms ? now_ms : former_ms + 1),

@@ -1,5 +1,5 @@
-// A commit travels as a byte for the act, one that is ignored, be64 shown offset, be64 offset,
-// be64 earliest birth, be32 partition, and the topic's name.
+// A commit is encoded as a byte for the act, a byte that is ignored, be64 shown offset, be64
+// offset, be64 earliest birth, be32 partition, and the topic's name.
 #include "broker/service/mirrors/commits.h"
 
 #include "broker/names/kafka.h"
@@ -148,7 +148,8 @@ static void on_verdict(struct broker_remote_call *call, const struct broker_refu
             group.arrived = -1;
         replication_group_store(mirror, &group);
     }
-    // The mirror has shown the group's offset since the reset or deletion, so another one is newer.
+    // The mirror has shown the group's offset since the reset or deletion, so any other offset is
+    // newer.
     if (verdict == BROKER_MIRROR_UNCHANGED && group.epoch == self->epoch && self->is_undoing &&
         (group.flags & UNDOING))
         replication_group_flag(mirror, REPLICATION_GROUP_HAS_WAITED, true);
@@ -173,7 +174,7 @@ static void coordinator_ask(struct committing *self, const struct broker_subscri
     commit_send(self->service, &self->call, &topic->name, mirror->name, false, &commit);
 }
 
-// In front of the log there may be compacted records, of which nothing is known to be consumed.
+// Before the log there may be compacted records, none of which is known to be consumed.
 static int64_t offset_of(const struct broker_subscription *mirror,
                          const struct broker_offset_answer *answer) {
     const struct broker_acks *acks = broker_subscription_acks(mirror);
@@ -197,8 +198,9 @@ static void on_flushed(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// The next owner of the topic has to recognize the move for this commit, too. It would otherwise
-// take the offset for a client's, and tell other clusters that the records up to it are consumed.
+// Stores the cursor, since the next owner of the topic has to recognize the move for this commit,
+// too. It would otherwise take the offset for a client's, and tell other clusters that the records
+// up to it are consumed.
 static void arrived_store(struct committing *self, struct broker_subscription *mirror) {
     self->held = mirror->topic;
     broker_topic_hold(self->held);
@@ -222,8 +224,9 @@ static void commit_replace(struct committing *self, struct broker_subscription *
 
 static void on_record(struct broker_offset_query *query, rt_err err);
 
-// A cursor passes markers and aborted records by itself, and a position may return from another
-// cluster. So a commit, which has a client's metadata, is replaced only if a record is passed.
+// Looks for a record among the passed offsets. A cursor passes markers and aborted records by
+// itself, and a position may return from another cluster. So a commit, which has a client's
+// metadata, is replaced only if a record is passed.
 static void record_seek(struct committing *self, const struct broker_subscription *mirror,
                         int64_t from) {
     if (from >= self->passed_end) return commit_keep(self, mirror);
@@ -233,7 +236,7 @@ static void record_seek(struct committing *self, const struct broker_subscriptio
     broker_offsets_ask(mirror->topic, &self->query);
 }
 
-// The cursor may have advanced meanwhile, for which the next round commits.
+// The cursor may have advanced meanwhile; the next round commits that.
 static void on_record(struct broker_offset_query *query, rt_err err) {
     struct committing *self = rt_container_of(query, struct committing, query);
     struct broker_subscription *mirror = mirror_of(self);
@@ -260,7 +263,7 @@ static void on_offset(struct broker_offset_query *query, rt_err err) {
     self->target = offset;
     if (shown < 0) return commit_replace(self, mirror);
     const bool goes_back = group.flags & REPLICATION_GROUP_GOES_BACK;
-    // The offset is at least the log start, but the cursor may be in front of deleted records.
+    // The offset is at least the log start, but the cursor may lie before deleted records.
     const int64_t consumed = query->answer.offset + self->partial;
     const int64_t start = query->answer.bounds.start;
     // A commit below the log start would make a consumer reset its offset, by default to the end.

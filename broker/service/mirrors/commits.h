@@ -10,7 +10,7 @@
 // The mirror's family names the handler (broker/names/mirrors.h). The key of a call is
 // "TENANT/NAMESPACE GROUP".
 
-// The values travel between brokers.
+// The values are sent between brokers.
 enum broker_mirror_act {
     BROKER_MIRROR_CHECKS,   // only compares
     BROKER_MIRROR_RENEWS,   // the offset must not expire
@@ -27,7 +27,8 @@ enum broker_mirror_verdict {
     BROKER_MIRROR_SEPARATE    // the group is older than `born_min_ms`
 };
 
-// `shown` of a restored offset, which a group with members takes, too. 0.4 reads it as none.
+// The value of `shown` for a restored offset, which even a group with members accepts. Release 0.4
+// reads it as no offset.
 enum { BROKER_MIRROR_SHOWN_RESTORED = -2 };
 
 struct broker_mirror_commit {
@@ -42,22 +43,23 @@ struct broker_mirror_commit {
 bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit);
 
 struct broker_remote_call;
-// Has the coordinator of a mirror's group commit an offset, unless the group has one for the topic.
-// The caller has set `done`. Returns false if the name is no group's, or its listener is off.
-// `is_foreign`: the name has the group's namespace (broker_mirror_may_be_foreign).
+// Asks the coordinator of a mirror's group to commit an offset, unless the group has one for the
+// topic. The caller has set `done`. Returns false if the name is no group's, or its listener is
+// off. `is_foreign` means that the name has the group's namespace (broker_mirror_may_be_foreign).
 bool broker_mirror_offer(struct broker_service *service, struct broker_remote_call *call,
                          const struct broker_name *topic, const char *mirror, bool is_foreign,
                          int64_t offset);
-// Asks in the same way for the group's last commit under the name of a deleted topic. If there is
-// one, the verdict is followed by its be64 offset and be64 time. The offset is -1 if the commit is
-// for a topic that exists.
+// Like broker_mirror_offer, but asks for the group's last commit under the name of a deleted topic.
+// If there is one, the verdict is followed by its be64 offset and be64 time. The offset is -1 if
+// the commit is for a topic that exists.
 bool broker_mirror_recall(struct broker_service *service, struct broker_remote_call *call,
                           const struct broker_name *topic, const char *mirror, bool is_foreign);
 
-// A handler at the owner of a topic. A call has the name of a mirror. The answer is a be64: where a
-// group without an offset goes on, if a position from another cluster awaits its commit; else -1.
-// The commit waits while the topic is not loaded, the group has members, or there is no listener.
-// After -1 the caller asks the coordinator again, since the commit may just have been stored.
+// A handler at the owner of a topic. A call has the name of a mirror. The reply is a be64: the
+// offset at which a group without one continues, if a position from another cluster awaits its
+// commit; else -1. The commit waits while the topic is not loaded, the group has members, or there
+// is no listener. After -1 the caller asks the coordinator again, since the commit may just have
+// been stored.
 #define BROKER_MIRROR_AWAITED "mirror.awaited"
 
 // Whether a mirror is from a backup, and its group has not committed since. The offset that it

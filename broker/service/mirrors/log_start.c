@@ -32,7 +32,7 @@ static struct broker_subscription *mirror_of(const struct cut *self) {
     return mirror && mirror->is_mirror && !mirror->is_fenced ? mirror : NULL;
 }
 
-// Without an error the client's query runs now.
+// Ends the deletion. Unless there is an error, the client's query runs now.
 static void cut_end(struct cut *self, rt_err err) {
     struct broker_topic *topic = self->topic;
     struct broker_subscription *mirror = mirror_of(self);
@@ -71,7 +71,7 @@ static void on_mirror(struct broker_wait *wait, rt_err err) {
     managed_cursor_flush(mirror->cursor, &self->flush, on_flushed);
 }
 
-// What the query refuses, or what deletes nothing, does not travel.
+// A deletion that the query will refuse, or that deletes nothing, is not replicated.
 static void on_position(struct broker_offset_query *query, rt_err err) {
     struct cut *self = rt_container_of(query, struct cut, query);
     const struct broker_offset_bounds *bounds = &query->answer.bounds;
@@ -99,7 +99,8 @@ static void position_ask(struct cut *self) {
     broker_offsets_ask(self->topic, &self->query);
 }
 
-// FOR ANOTHER CLUSTER: the log start rises to the first record that it has not named.
+// FOR ANOTHER CLUSTER: the log start rises to the first record that the other cluster has not
+// named.
 
 // A group keeps its commit while the position of its mirror has passed no record (commits.c).
 // The deletion may have put such a commit out of range, so that position is committed now.

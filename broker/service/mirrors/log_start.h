@@ -13,7 +13,7 @@
 // As broker_offsets_ask, for a client's BROKER_OFFSET_DELETE_BELOW.
 void broker_log_start_raise(struct broker_service *service, struct broker_topic *topic,
                             struct broker_offset_query *query);
-// The replication_commit_fn of that mirror.
+// The replication_commit_fn of the mirror BROKER_LOG_START_MIRROR.
 bool broker_log_start_follow(struct broker_service *service, struct broker_subscription *mirror);
 
 // Returns how many messages at the front of a mirror's next entry are acknowledged.

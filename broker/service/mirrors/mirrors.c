@@ -1,5 +1,5 @@
-// A move travels as a be64 offset, a byte with flags, and the subscription's name. The key of the
-// call is the be64 birth of the group.
+// A move is encoded as a be64 offset, a byte with flags, and the subscription's name. The key of
+// the call is the be64 birth of the group.
 #include "broker/service/mirrors/mirrors.h"
 
 #include "broker/names/restored_topics.h"
@@ -62,8 +62,9 @@ static void state_set(struct move *move, struct broker_subscription *mirror) {
     const bool was_restored = broker_mirror_is_restored(mirror);
     broker_mirror_set_state(mirror, move->state);
     if (was_restored) managed_cursor_set_number(mirror->cursor, BROKER_RESTORED_MIRROR, NULL);
-    // After a crash the stored offset shows until the coordinator has started. It may lag while the
-    // group consumes, but not be missing or ahead.
+    // Stores the cursor if necessary: after a crash the stored offset is shown until the
+    // coordinator has started. It may lag while the group consumes, but must not be missing or
+    // ahead.
     if (was_restored || has_stopped || shown < 0 || move->state.offset < shown) {
         managed_cursor_pin_numbers(mirror->cursor);
         replication_cursor_flush(mirror->cursor);
@@ -80,8 +81,9 @@ static void cursor_place(const struct move *move, struct broker_subscription *mi
     broker_subscription_trimmed(mirror);
 }
 
-// Returns false if the move is no commit of a client here: it answers a commit for another cluster.
-// Or it may be repeated after a crash, and must not undo a reset or deletion that has come since.
+// Returns whether the move is a commit of a client here. It is not if it results from a commit for
+// another cluster, or if it may be a repeat after a crash, which must not undo a reset or deletion
+// that has come since.
 static bool is_of_client(int64_t offset, struct replication_group *group) {
     const int64_t waiting = REPLICATION_GROUP_GOES_BACK | REPLICATION_GROUP_IS_DELETED;
     bool is_answer = offset == group->arrived;
@@ -117,7 +119,7 @@ static void travelling_place(struct move *move, struct broker_subscription *mirr
     replication_group_moved(mirror, goes_back);
 }
 
-// In tiered storage the position is rough, so it may fall although the group has gone on.
+// In tiered storage the position is approximate, so it may fall although the group has gone on.
 static bool needs_reset(const struct move *move, const struct broker_subscription *mirror) {
     const uint64_t ordinal = move->query.answer.ordinal;
     if (ordinal >= broker_subscription_acks(mirror)->done) return false;
@@ -184,8 +186,8 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (mirror && broker_mirror_state(mirror).offset == move->state.offset &&
         !broker_mirror_is_restored(mirror))
         return state_set(move, mirror);
-    // A position that travels has to be exact, or the group would read records twice elsewhere.
-    // It must not pass deleted records either, which another cluster may still have.
+    // A replicated position has to be exact, or the group would read records twice elsewhere. It
+    // must not pass deleted records either, which another cluster may still have.
     const bool avoids_store =
         !topic->settings.replicates || (mirror && !replication_position_travels(mirror));
     move->query = (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_TO_POSITION,

@@ -40,7 +40,7 @@ void broker_net_each(struct broker_net_loop *home,
 
 // TIME
 
-// UINT64_MAX: the queue has no deadline.
+// Returns the deadline of the queue's first connection, or UINT64_MAX if there is none.
 static uint64_t first_deadline(const struct rt_list *queue, uint64_t limit_ms) {
     if (!limit_ms || rt_list_is_empty(queue)) return UINT64_MAX;
     return broker_net_conn_of(queue->next)->since_ns + limit_ms * RT_NS_PER_MS;
@@ -54,7 +54,7 @@ static void deadline_arm(struct broker_net_loop *home) {
     rt_timer_at(&home->deadline, login_ns < idle_ns ? login_ns : idle_ns);
 }
 
-// The timer may fire early, since the first connection of a queue leaves without moving it.
+// The timer may fire early, since it is not reset when the first connection of a queue leaves.
 static void time_restart(struct broker_net_conn *conn) {
     struct broker_net_loop *home = conn->home;
     struct rt_list *queue = conn->is_logged_in ? &home->logged_in : &home->anonymous;

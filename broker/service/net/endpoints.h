@@ -32,12 +32,13 @@ struct broker_endpoint {
     // The protocol may set the rest before the ports open.
     bool has_sasl;
     const char *space;  // "tenant/namespace" if the port serves only one; for the log
-    // Where clients are sent. No host, or port 0: as the port listens. A wildcard: the server's.
+    // The address that clients are sent to. Without a host, or with port 0, that of the listening
+    // port is used. A wildcard host means the server's.
     struct rt_bytes advertised_host;
     uint16_t advertised_port;
 };
 
-// `endpoints` has room for `count_max`. `why` names the entry; the caller adds the key.
+// `endpoints` has capacity for `count_max`. `why` names the entry; the caller adds the key.
 rt_err broker_endpoints_parse(const char *list, const struct broker_endpoint_syntax *syntax,
                               struct broker_endpoint *endpoints, size_t *count, struct rt_why *why);
 // Refuses TLS on a server that has no certificate.

@@ -70,14 +70,15 @@ struct broker_net_protocol {
     // has closed it for a late login or at a stop, `why` is RT_ECANCELED and needs no log line.
     void (*on_closed)(struct broker_net_conn *conn, rt_err why);
 
-    // The verdict of the limits of connections is in `admission`, and no frame has been delivered
-    // yet. The protocol tells a refusal to the client as it can, and closes. May be called within
-    // broker_net_conn_accept(). May be NULL.
+    // Called when the verdict of the connection limits is in `admission`, before any frame is
+    // delivered. The protocol reports a refusal to the client as it can, and closes. May be called
+    // within broker_net_conn_accept(). May be NULL.
     void (*on_admission)(struct broker_net_conn *conn);
-    // The broker has stepped aside: the protocol closes, with broker_stepped_aside as the reason.
+    // Called when the broker has stepped aside. The protocol closes, with broker_stepped_aside as
+    // the reason.
     void (*on_dismissed)(struct broker_net_conn *conn);
-    // Asked when `login_ms` or `idle_ms` has passed: whether the client waits for the server. The
-    // time then begins anew. NULL: never.
+    // Called when `login_ms` or `idle_ms` has passed. Returns whether the client waits for the
+    // server; the time then restarts. NULL means that it never does.
     bool (*is_busy)(const struct broker_net_conn *conn);
 
     // Called once for each connection in a drain: the protocol answers what is in flight, and
@@ -94,7 +95,8 @@ struct broker_net_protocol {
 
 struct broker_net_options {  // pointers are borrowed
     const struct broker_net_protocol *protocol;
-    // Its name, bind address, certificate, metrics and limits of connections; never its `service`.
+    // Supplies the name, bind address, certificate, metrics and connection limits. Its `service` is
+    // never used.
     const struct broker_listener *listener;
     const struct broker_config *config;
     struct rt_loop *loop;  // the first

@@ -27,7 +27,7 @@ static void loop_report(struct rt_task *task) {
     rt_post(home->net->options.loop, task);
 }
 
-// NULL: every connection has had its turn.
+// Returns the next connection to stop, or NULL if all have been handled.
 static struct broker_net_conn *conn_next(const struct broker_net_loop *home) {
     if (!rt_list_is_empty(&home->anonymous)) return broker_net_conn_of(home->anonymous.next);
     return rt_list_is_empty(&home->logged_in) ? NULL : broker_net_conn_of(home->logged_in.next);

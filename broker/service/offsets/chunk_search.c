@@ -119,7 +119,8 @@ static void entry_examine(struct broker_chunk_search *search, struct rt_slice en
     search->stride = 1;
 }
 
-// A single lost entry may be of another producer. More are a whole ledger, or were trimmed.
+// Handles lost entries. A single one may belong to another producer, and is skipped. More are a
+// whole ledger or were trimmed, and end the search.
 static void loss_pass(struct broker_chunk_search *search, uint64_t lost) {
     search->stride = 1;
     if (lost > search->read.first)

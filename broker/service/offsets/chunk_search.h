@@ -12,8 +12,8 @@ struct broker_chunk_search {
     bool is_over;
     struct rt_buf payload;  // the result; empty: the message is incomplete or too large
     bool is_incomplete;     // the log certainly lacks chunks of the message
-    // For the whole message, from the first step on: a search that holds chunks must not wait for
-    // memory. The caller takes it over with the payload.
+    // The memory for the whole message, charged from the first step on: a search that holds chunks
+    // must not wait for memory. The caller takes it over with the payload.
     struct rt_charge charge;
     struct rt_timer timeout;  // the caller arms it; calls `on_abandoned`
 

@@ -4,8 +4,9 @@ enum { SMALL_BYTES = 16 << 10, TIMEOUT_MS = 1000 };
 // Polled because a small copy may fit while memory is tight, when the account's queue stands still.
 enum { ROOM_POLL_MS = 50 };
 
-// Reads stop when memory is tight, and copies only when it is exceeded, so most reads are not in
-// vain. The entries and the rest of their slabs do not count, or a large one would wait for itself.
+// Reads stop when memory is tight, but copies only when the limit is exceeded, so most reads are
+// not in vain. The entries and the rest of their slabs do not count, or a large one would wait for
+// itself.
 bool broker_copy_has_room(const struct rt_budget *flight, size_t bytes) {
     return bytes <= SMALL_BYTES ||
            rt_budget_used(flight) <= rt_budget_room(flight) + bytes + bytes / 4;
@@ -17,7 +18,7 @@ static void on_memory(struct rt_account_wait *memory) {
     wait->done(wait, true);
 }
 
-// The account's queue moves only while memory is not tight.
+// Polls for memory, since the account's queue moves only while memory is not tight.
 static void on_check(struct rt_timer *timer) {
     struct broker_copy_wait *wait = rt_container_of(timer, struct broker_copy_wait, timer);
     const bool has_room =

@@ -14,8 +14,9 @@ bool broker_copy_has_room(const struct rt_budget *flight, size_t bytes);
 struct broker_copy_wait {
     struct rt_account *account;  // the caller holds it
     size_t bytes;
-    // Runs once, in a later turn. With room it has to copy at once, since the next waiter follows.
-    // Without, it has to drop the entries: those of the waiters may be what fills the memory.
+    // Runs once, in a later turn. With `has_room` it has to copy at once, since the next waiter
+    // follows. Otherwise it has to drop the entries: those of the waiters may be what fills the
+    // memory.
     void (*done)(struct broker_copy_wait *wait, bool has_room);
 
     // private

@@ -57,7 +57,7 @@ static void hits_number(struct serving *self) {
     broker_offsets_ask(self->search.topic, &self->query);
 }
 
-// An entry that was trimmed meanwhile would get the offset of a later one.
+// Leaves out an entry that was trimmed meanwhile, which would get the offset of a later one.
 static void on_offset(struct broker_offset_query *query, rt_err err) {
     struct serving *self = rt_container_of(query, struct serving, query);
     const struct found *found = &self->found[self->numbered++ % BROKER_KEY_HITS_MAX];

@@ -17,15 +17,15 @@ enum {
 // Lets this loop make and answer the calls. Called on every loop; a second call does nothing.
 void broker_offset_owners_serve(struct broker_service *service);
 
-// As broker_offset_lookup_start(). It cannot delete.
+// Like broker_offset_lookup_start(), but asks the topic's owner. It cannot delete records.
 void broker_offset_lookup_at_owner(struct broker_service *service, const struct broker_name *name,
                                    struct broker_offset_lookup *lookup);
-// For an outcome other than BROKER_OFFSETS_OK. The reason is temporary.
+// Returns the refusal for an outcome other than BROKER_OFFSETS_OK. Its reason is temporary.
 const struct broker_refusal *broker_offset_refusal(enum broker_offset_outcome outcome);
 
 struct broker_remote_request;
-// Without authorization any client can make a call. Refuses it, and returns false, unless its topic
-// may be read and `r` has read its bytes to their end.
+// Refuses the call, and returns false, unless its topic may be read and `r` has read all its bytes.
+// Without authorization any client can make a call.
 bool broker_owner_call_is_valid(struct broker_remote_request *request, const struct rt_reader *r);
 
 // READS, which scan.h makes

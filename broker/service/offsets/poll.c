@@ -49,7 +49,7 @@ static bool worker_needs_visit(const struct broker_poll_worker *worker, bool is_
     return worker->is_woken || worker->has_more;
 }
 
-// The workers share the room that is left.
+// The workers share the bytes that the round may still read.
 static void workers_visit(struct broker_poll *poll, bool is_first) {
     size_t left = poll->round->bytes_max - poll->read_bytes;
     unsigned count = 0;

@@ -22,8 +22,8 @@ enum {
 // One topic of a poll.
 struct broker_poll_item {
     void *context;
-    // After a failure the item is of no use. BROKER_OFFSETS_NOT_KNOWN is none: `bounds` are not set
-    // yet.
+    // After a failure the item is of no use. BROKER_OFFSETS_NOT_KNOWN is no failure: it means that
+    // `bounds` are not set yet.
     enum broker_offset_outcome outcome;
     struct broker_offset_bounds bounds;
     struct broker_polled polled;  // empty after a failure
@@ -49,11 +49,11 @@ struct broker_poll_round {
     struct rt_list news;
 };
 
-// `reads_uncommitted`: also the messages of open and aborted transactions.
+// With `reads_uncommitted`, the poll also reads the messages of open and aborted transactions.
 struct broker_poll *broker_poll_new(struct broker_service *service, bool reads_uncommitted);
 // Replaces BROKER_POLL_CHUNKED_BYTES_MAX for the items that are added later.
 void broker_poll_limit_chunked(struct broker_poll *poll, size_t bytes_max);
-// Says whose poll it is, before the first item is added.
+// Sets the client that the poll belongs to. Called before the first item is added.
 void broker_poll_set_client(struct broker_poll *poll, struct broker_client_key client);
 void broker_poll_free(struct broker_poll *poll);  // all its items have been removed
 
@@ -63,7 +63,7 @@ struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
 // Each round reads from this offset, until the next call.
 void broker_poll_item_seek(struct broker_poll_item *item, int64_t offset, size_t bytes_max);
 void broker_poll_item_pause(struct broker_poll_item *item);  // until the next seek
-// Releases the entries of a round. The caller expects to go on behind the first `used` of them.
+// Releases the entries of a round. The caller expects to continue after the first `used` of them.
 void broker_poll_item_release(struct broker_poll_item *item, size_t used);
 void broker_poll_item_remove(struct broker_poll_item *item);
 

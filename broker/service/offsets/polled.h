@@ -13,7 +13,7 @@ struct broker_polled_entry {
     // chunks are certainly gone has no entry.
     struct rt_buf chunks;
     struct rt_charge chunks_charge;
-    // It is a last chunk, but `chunks` is empty: they exceed the poll's limit
+    // The entry is a last chunk, but `chunks` is empty: they exceed the poll's limit
     // (broker_poll_limit_chunked), or lie too far apart.
     bool is_partial;
 };
@@ -30,7 +30,8 @@ struct broker_polled {
 
 // Takes the entry over.
 void broker_polled_add(struct broker_polled *polled, struct broker_polled_entry entry);
-// Moves the entries of `later`, which begins where `polled` ends, and then begins at its own end.
+// Moves the entries of `later`, which must begin where `polled` ends, to `polled`. `later` then
+// begins at its own end.
 void broker_polled_join(struct broker_polled *polled, struct broker_polled *later);
 // Releases everything, and leaves an empty range at this offset.
 void broker_polled_reset(struct broker_polled *polled, int64_t offset);

@@ -70,8 +70,8 @@ static enum broker_reader_state topic_load(struct broker_offset_reader *self) {
     return BROKER_READER_IDLE;
 }
 
-// AN OFFSET BEHIND THE END. A client that is told so jumps elsewhere. So the broker first makes
-// sure that no other broker has taken the topic over and stored more.
+// AN OFFSET BEHIND THE END. A client that is told its offset is out of range resets it. So the
+// broker first makes sure that no other broker has taken the topic over and stored more.
 
 struct confirmation {
     struct broker_offset_query query;
@@ -137,7 +137,8 @@ static size_t size_when_sent(const struct broker_entry_facts *facts, size_t stor
     return stored_size;
 }
 
-// Pulsar's clients drop such a message, too.
+// Logs that a message without its first chunks is left out. Pulsar's clients drop such a message,
+// too.
 static void incomplete_pass(struct broker_offset_reader *self) {
     if (rt_log_allows(&self->service->log_limit, "offsets"))
         rt_log_warn("offsets",
@@ -173,7 +174,8 @@ static bool entry_take(struct broker_offset_reader *self, struct broker_subscrip
                                                    entry->offset, entry->behind, chunks, charge,
                                                    facts->is_chunk && !chunks.size});
     self->polled.bytes += size;
-    // A read for the rest would most likely be in vain.
+    // If another entry of this size does not fit, a read for the remaining bytes would most likely
+    // be in vain.
     self->base.is_full = self->base.room < size;
     return true;
 }
@@ -218,7 +220,8 @@ static bool step_start(struct broker_reader *base) {
     }
     uint64_t last =
         self->base.reads_uncommitted ? UINT64_MAX : broker_topic_last_readable(self->base.topic);
-    // The only reader would fill the log's cache with entries that nobody asks for again.
+    // A topic's only reader does not use the log's cache, which it would fill with entries that
+    // nobody asks for again.
     self->walk.is_shared = !broker_watcher_is_alone(&self->base.watcher);
     self->walk.reads_compacted = broker_offsets_are_compacted(self->base.topic);
     size_t size = base->room < READ_BYTES_MAX ? base->room : READ_BYTES_MAX;

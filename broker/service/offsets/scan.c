@@ -125,7 +125,8 @@ static void entry_open(struct broker_scan *self, const struct broker_polled_entr
     self->is_open = true;
 }
 
-// The caller copies the messages. What another broker has sent is not shared, and has found room.
+// Returns whether there is memory for the caller's copy of the messages. Entries from another
+// broker do not count, since they are not shared and have their memory already.
 static bool entry_admit(struct broker_scan *self, size_t expanded) {
     const size_t shared = self->local.poll ? self->polled.bytes : 0;
     const size_t bytes = expanded > shared ? expanded : shared;
@@ -152,7 +153,8 @@ static void message_make(struct broker_scan *self, const struct broker_polled_en
         .broker_time_ms = message->broker_time_ms,
         .producer_name = message->producer_name};
     rt_buf_clear(&self->properties);
-    // Key and properties of a batch are those of one message at best.
+    // An opaque entry gets no key and properties, since those of a batch belong to one message at
+    // best.
     if (self->messages.form != BROKER_ENTRY_OPAQUE) {
         struct rt_reader r = rt_reader_over(item->properties.metadata);
         while (broker_property_next_inline(&r, item->properties.field, &property))
@@ -168,7 +170,7 @@ static void message_make(struct broker_scan *self, const struct broker_polled_en
     message->properties_count = self->properties.size / sizeof(property);
 }
 
-// Moves to the entry's next message. NULL: it has no more.
+// Moves to the entry's next message. Returns NULL if it has no more.
 static const struct broker_entry_message *item_find(struct broker_scan *self,
                                                     const struct broker_polled_entry *entry) {
     const int64_t end = entry->behind.point.offset;

@@ -32,23 +32,26 @@ void broker_scan_close(struct broker_scan *scan);  // no callback follows; may b
 
 // What was read ahead is kept if the scan is at this offset, which must not be negative.
 void broker_scan_seek(struct broker_scan *scan, int64_t offset);
-// No message below this offset is still to come.
+// Returns the scan's offset. No message below it is still to come.
 int64_t broker_scan_offset(const struct broker_scan *scan);
-// As of the last read that has ended with BROKER_OFFSETS_OK or BROKER_OFFSETS_OUT_OF_RANGE.
+// Returns the bounds as of the last read that has ended with BROKER_OFFSETS_OK or
+// BROKER_OFFSETS_OUT_OF_RANGE.
 struct broker_offset_bounds broker_scan_bounds(const struct broker_scan *scan);
 
 // Moves to the next message that passes the filter, which may be NULL, and returns it. It is valid
-// until the next call of any function but the two above. Returns NULL if a read is needed, or if
-// `*work`, from which it subtracts steps of a few nanoseconds, is not above 0.
+// until the next call of any function but broker_scan_offset and broker_scan_bounds. Returns NULL
+// if a read is needed, or if `*work`, from which it subtracts steps of a few nanoseconds, is not
+// above 0.
 const struct broker_message *broker_scan_peek(struct broker_scan *scan,
                                               struct filter_expression *filter, int64_t *work);
-// Whether it has returned NULL since a copy would not fit into memory. A read then waits for that.
+// Whether broker_scan_peek has returned NULL because a copy would not fit into memory. A read then
+// waits for memory.
 bool broker_scan_lacks_memory(const struct broker_scan *scan);
 // Whether the message that was returned last is only the last chunk of one that is too large to
 // join.
 bool broker_scan_is_partial(const struct broker_scan *scan);
 void broker_scan_pass(struct broker_scan *scan);  // the message that was returned last
-// The caller does not go on at once. Gives memory back, all of it if that is scarce.
+// Called when the caller does not go on at once. Releases memory, all of it if memory is scarce.
 void broker_scan_rest(struct broker_scan *scan);
 
 struct broker_scan_read {

@@ -5,8 +5,8 @@
 #include "broker/parts/offsets/question.h"
 
 // Whether the log was never trimmed and has at most this many messages. `start` is the answer to
-// BROKER_OFFSET_START. Offsets that have leapt, as after a restore, do not tell the
-// size, so entries are counted then.
+// BROKER_OFFSET_START. Offsets that have jumped, as after a restore, do not tell the size, so
+// entries are counted then.
 static inline bool broker_log_is_small(const struct broker_offset_answer *start,
                                        int64_t messages_max) {
     const struct broker_offset_bounds *bounds = &start->bounds;

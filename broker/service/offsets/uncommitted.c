@@ -1,4 +1,4 @@
-// A probe travels as the be32 id and host of the client, be32 `valid_s`, a byte of flags, the
+// A probe is encoded as the be32 id and host of the client, be32 `valid_s`, a byte of flags, the
 // evidence if there is any, and the subscription's name. Evidence is be64 `first_offset`, be64
 // `offset`, be32 `stalled_s` and a byte for `has_hung`.
 #include "broker/service/offsets/uncommitted.h"
@@ -14,8 +14,9 @@ enum {
     // A member has hung if it has left after a stall of this time, which is well above the session
     // timeout of a killed one.
     HUNG_STALL_S = BROKER_HUNG_STALL_S,
-    // It has also hung if it stays connected, and has not fetched for this time. A library leaves
-    // so when the application has stopped polling, and may have fetched all records ahead.
+    // A member has also hung if it stays connected, and has not fetched for this time. A library
+    // leaves the group that way when the application has stopped polling, and may have fetched all
+    // records ahead.
     HUNG_SILENCE_S = 20,
     UNDECIDED_MAX_S = 60,  // after that, the fetches are those of another client with the same key
     VALID_MAX_S = 86400,
@@ -188,7 +189,8 @@ const struct broker_uncommitted *broker_uncommitted_next(
     return at ? &at->shown : NULL;
 }
 
-// JUDGING. Of several clients with the member's key the best counts, so a doubt raises no alert.
+// JUDGING. Of several clients with the member's key the best one counts, so no alert is raised in
+// doubt.
 
 struct fetches {
     size_t count;
@@ -256,7 +258,8 @@ static bool has_hung(const struct group *group, const struct fetches *fetches, u
            (fetches->count && now_ns - fetches->fetched_ns >= HUNG_SILENCE_S * RT_NS_PER_S);
 }
 
-// The partition has had another owner since this one was last asked.
+// Takes over the probe's evidence, when the partition has had another owner since this one was last
+// probed.
 static void evidence_inherit(struct group *group, const struct broker_probe *probe,
                              uint64_t now_ns) {
     const struct broker_probe_evidence *evidence = &probe->evidence;

@@ -12,7 +12,7 @@
 struct broker_remote_call;
 struct broker_topic;
 
-// Hashes of a client's id and of its host. Several clients may have the same.
+// Hashes of a client's id and of its host. Several clients may have the same key.
 struct broker_client_key {
     uint32_t id, host;  // id 0: no client
 };
@@ -59,7 +59,8 @@ struct broker_uncommitted {
     uint64_t records, stalled_s;
     bool is_idle;
 };
-// Returns the first such group of the topic, or the one behind `previous`; NULL: there is none.
+// Returns the topic's first group without a commit, or the one after `previous`, or NULL if there
+// is none.
 const struct broker_uncommitted *broker_uncommitted_next(const struct broker_topic *topic,
                                                          const struct broker_uncommitted *previous);
 

@@ -2,7 +2,8 @@
 
 #include <assert.h>
 
-// A read may bring more than it was asked for, so tiny limits must not let all start at once.
+// The least that a read reserves. It may bring more than it was asked for, so tiny limits must not
+// let all reads start at once.
 enum { RESERVED_BYTES_MIN = 256 << 10 };
 // No read begins in the last sixteenth of a visit's room: it would take a whole extent from the
 // disk for a few entries.
@@ -15,7 +16,7 @@ static struct broker_worker_item *item_pop(struct rt_list *queue) {
     return node ? rt_container_of(node, struct broker_worker_item, link) : NULL;
 }
 
-// Moves the item to the end of a queue; NULL: out of all.
+// Moves the item to the end of a queue, or out of all queues if `queue` is NULL.
 static void item_queue(struct broker_worker_item *item, struct rt_list *queue) {
     struct broker_poll_worker *worker = item->worker;
     worker->reserved_bytes -= item->reserved_bytes;
@@ -120,8 +121,9 @@ static void item_read(struct broker_worker_item *item) {
     worker->reserved_bytes += item->reserved_bytes;
 }
 
-// An item goes to the end of the queue once it has entries. So it does not begin with the last of
-// the room if most of what was fetched for it would have to be fetched again.
+// Returns whether the next item may be read. An item goes to the end of the queue once it has
+// entries, so it does not start on the visit's last bytes if most of what was fetched for it would
+// have to be fetched again.
 static bool next_has_room(const struct broker_poll_worker *worker) {
     size_t used = worker->read_bytes + worker->reserved_bytes;
     size_t full = worker->room_bytes - worker->room_bytes / LAST_ROOM_DIVISOR;
@@ -132,7 +134,8 @@ static bool next_has_room(const struct broker_poll_worker *worker) {
            worker->room_bytes - used >= most_bytes_of(item);
 }
 
-// A visit has room for few of many topics. Else each would wait for the round trips to a store.
+// Announces reads ahead. A visit has capacity for few of many topics, and each would otherwise wait
+// for the round trips to a store.
 static void reads_announce(struct broker_poll_worker *worker) {
     size_t left = ANNOUNCED_VISITS * worker->room_bytes;
     rt_list_each (node, &worker->readable) {
@@ -147,7 +150,7 @@ static void reads_announce(struct broker_poll_worker *worker) {
     }
 }
 
-// Items that had no room come first in the next visit.
+// Items for which there was no capacity come first in the next visit.
 static void visit_return(struct broker_poll_worker *worker) {
     struct broker_worker_item *item;
     while ((item = item_pop(&worker->awaited))) {

@@ -51,13 +51,14 @@ struct broker_poll_worker {
     size_t room_bytes;
     bool confirms_wake;  // the last wake has arrived
     bool closes;         // the visit returns when all items are freed
-    // Results of a visit. An item has advanced; has failed, or has more than fits; has changed
-    // since it was looked at.
+    // Results of a visit. `has_advanced`: an item has advanced. `is_urgent`: one has failed, or has
+    // more than fits. `has_more`: one has changed since it was examined.
     size_t read_bytes;
     bool has_advanced, is_urgent, has_more;
 
-    // The worker's loop from here. Items are to be looked at; wait for room; are busy; are left to
-    // the next visit; are freed.
+    // From here: the worker's loop. Items are to be examined (`changed`), wait for capacity
+    // (`readable`), are busy (`awaited`), are left to the next visit (`postponed`), or are to be
+    // freed (`removed`).
     struct rt_list changed, readable, awaited, postponed, removed;
     size_t item_count, reserved_bytes;
     uint64_t visits, visited_ns;
@@ -68,8 +69,8 @@ struct broker_poll_worker {
 
 // On the poll's loop. The worker is zeroed but for its first members, `changes` and `news`.
 void broker_worker_visit(struct broker_poll_worker *worker);
-// On the topic's loop. Returns the first item of any poll that reads the topic, or the one behind
-// `previous`; NULL: there is none.
+// On the topic's loop. Returns the first item of any poll that reads the topic, or the one after
+// `previous`, or NULL if there is none.
 const struct broker_worker_item *broker_worker_item_next(const struct broker_topic *topic,
                                                          const struct broker_worker_item *previous);
 

@@ -25,7 +25,7 @@ struct reach_fences {
     } replicas[REACH_REPLICAS_MAX];
 };
 
-// Probes the replicas of a survey.
+// Probes the replicas that a query of the topics has sampled (`facts`).
 void reach_fences_probe(struct reach_fences *self, struct bookies *connections,
                         const struct reach_topic_facts *facts);
 // Also frees the memory. Probes in flight have to end before the struct is freed.

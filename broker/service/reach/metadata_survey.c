@@ -63,7 +63,7 @@ static json_t *server_json(const struct server *server) {
     const struct question *srvr = &server->srvr, *hlth = &server->hlth;
     json_t *out = json_object();
     json_object_set_new(out, "server", rt_json_text(rt_bytes_of(server->address)));
-    // A server without a majority answers, but only that it does not serve.
+    // A server without a majority replies, but only to say that it does not serve.
     json_object_set_new(out, "isRunning", json_boolean(srvr->answer.size > 1));
     json_object_set_new(out, "isServing", json_boolean(line_find(srvr, "Mode: ")));
     line_put(srvr, "Mode: ", out, "mode");
@@ -108,8 +108,8 @@ static void run_end(struct metadata_survey_run *run) {
 
 static void question_ask(struct server *server, struct question *question, const char *word);
 
-// ZooKeeper logs a warning for `hlth`. A server without a majority does not
-// tell its version.
+// Returns whether the server may know `hlth`, for which ZooKeeper would log a warning. A server
+// without a majority does not tell its version.
 static bool may_know_hlth(const struct question *srvr) {
     const char *version = line_find(srvr, "Zookeeper version: ");
     if (!version) return srvr->answer.size > 1;

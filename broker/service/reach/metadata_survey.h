@@ -17,7 +17,7 @@ struct broker_metadata_survey {
 
 void broker_metadata_survey_start(struct broker_metadata_survey *survey,
                                   const struct broker_service *service);
-// Stops waiting for answers; `done` follows soon. Harmless if the survey is not under way.
+// Stops waiting for replies; `done` follows soon. Harmless if the query is not under way.
 void broker_metadata_survey_cancel(struct broker_metadata_survey *survey);
 
 #endif

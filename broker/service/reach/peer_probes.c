@@ -45,7 +45,8 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     peer->is_sound = !refusal && answer.size && answer.data[0] == 1;
 }
 
-// Probes that were never answered may be refused for their credentials, which both brokers log.
+// Probes a peer that has never replied less often: the probes may be refused for their credentials,
+// which both brokers log.
 static bool is_due(const struct reach_peer *peer) {
     unsigned ticks = peer->probe.ticks;
     return peer->was_reached || ticks % RETRY_TICKS == 0 || (ticks & (ticks - 1)) == 0;
@@ -60,8 +61,8 @@ static void peer_probe(struct broker_service *service, struct reach_peer *peer) 
     broker_remote_call_start(service, &peer->call);
 }
 
-// Its address may lead through a load balancer or a DNS name that drops unready brokers. Then it
-// cannot be reached before it returns.
+// Returns whether a peer that has stepped aside may stay unreachable until it returns. Its address
+// may lead through a load balancer or a DNS name that drops unready brokers.
 static bool may_wait_for_ever(const struct reach_peers *peers, const struct reach_peer *peer) {
     return peer->probe.ticks >= FORGET_TICKS &&
            json_is_true(json_object_get(peer->record, "steppedAside")) &&

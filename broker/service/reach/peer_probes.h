@@ -39,7 +39,8 @@ struct reach_peer *reach_peer_get(struct reach_peers *peers, struct rt_bytes id)
 // Whether the link to a broker with a report is cut. A link that has never worked does not count:
 // the advertised address may be one for clients only.
 bool reach_peer_is_unreachable(const struct reach_peer *peer);
-// Whether it has written its report in the last ticks, so it runs and reaches the metadata service.
+// Whether the peer has written its report in the last ticks, so it runs and reaches the metadata
+// service.
 bool reach_peer_is_reporting(const struct reach_peer *peer);
 
 void reach_peers_tick(struct reach_peers *peers);

@@ -41,7 +41,7 @@ struct broker_reach {
     bool had_metadata;   // in the last tick
     bool lacks_bookies;  // for the default quorums
     // A topic has stalled while a bookie was silent, so its namespace may need more or certain
-    // bookies. Kept while the broker is aside, where it has no topics.
+    // bookies. Kept while the broker has stepped aside, and so has no topics.
     bool has_stalled;
     bool has_written_problem;
 
@@ -61,7 +61,7 @@ static const char *const problems[] = {
 
 static void reach_close(struct broker_service_hook *hook);
 
-// Returns NULL if it was not started, or is closing.
+// Returns the broker's reachability state, or NULL if it was not started, or is closing.
 static struct broker_reach *reach_of(const struct broker_service *first) {
     if (!first->loop) return NULL;
     assert(first->index == 0);
@@ -106,7 +106,8 @@ static struct survey peers_survey(const struct broker_reach *self) {
     return survey;
 }
 
-// It begins before the service counts as silent, so that it comes before any other broker's fence.
+// Watching begins before the metadata service counts as silent, so that it precedes any other
+// broker's fence.
 static bool watches_fences(const struct broker_reach *self) {
     return !self->state && self->reports.probe.ticks >= REACH_SILENT_TICKS - 1;
 }
@@ -140,7 +141,8 @@ static enum reach_verdict verdict_by_reports(const struct broker_reach *self,
     return verdict;
 }
 
-// A broker that has stepped aside could not get bundles now, so it does not return.
+// Without the metadata service a broker that has stepped aside does not return, since it could not
+// get bundles.
 static enum reach_verdict verdict_without_metadata(const struct broker_reach *self,
                                                    const struct survey *survey) {
     if (survey->has_sound_answer) return REACH_NO_METADATA;
@@ -149,8 +151,9 @@ static enum reach_verdict verdict_without_metadata(const struct broker_reach *se
     return self->state;
 }
 
-// No other broker can take the bundles of a broker without metadata before its session has expired,
-// and its loaded topics work until then.
+// Returns how many ticks a contrary verdict must last. A broker without metadata waits for about
+// its session timeout: no other broker can take its bundles before that, and its loaded topics work
+// until then.
 static unsigned ticks_to_change(const struct broker_reach *self, const struct survey *survey) {
     uint64_t session_ticks = self->service->config->session_timeout_ms / self->tick_ms;
     if (self->state) return survey->has_sound_report ? self->return_ticks : RETURN_TICKS;
@@ -180,8 +183,9 @@ static void state_change(struct broker_reach *self, enum reach_verdict state) {
 static void verdict_follow(struct broker_reach *self, enum reach_verdict verdict,
                            const struct survey *survey) {
     if (self->state_ticks < CALM_TICKS) self->state_ticks++;
-    // Ticks without metadata must not count towards the shorter wait that holds with them: as an
-    // outage ends, the links do not all return at once.
+    // Restarts the count when the metadata service is back. Ticks without it must not count towards
+    // the shorter wait that applies with it: as an outage ends, the links do not all return at
+    // once.
     if (has_metadata(self) && !self->had_metadata) self->contrary_ticks = 0;
     self->had_metadata = has_metadata(self);
     if ((verdict == REACH_SERVES) == (self->state == REACH_SERVES)) {

@@ -11,7 +11,7 @@
 
 struct broker_reach_options {
     const char *id, *web_url;  // of this broker; borrowed
-    // The broker has to step aside, or to serve again.
+    // Called when the broker has to step aside, or to serve again.
     void (*changed)(void *context, bool is_aside);
     void *context;
 };
@@ -20,7 +20,7 @@ struct broker_reach_options {
 void broker_reach_serve(struct broker_service *service);
 // Called once the broker listens. The state is freed when the service closes.
 void broker_reach_start(struct broker_service *first, const struct broker_reach_options *options);
-// `changed` is not called any more. Harmless without a start, like the functions below.
+// After this, `changed` is not called any more. Harmless without a start, like the functions below.
 void broker_reach_stop(struct broker_service *first);
 
 // Returns a sentence that says why the broker has stepped aside. NULL: it serves.

@@ -32,7 +32,7 @@ struct reach_reports {
     struct rt_task *closed;
 };
 
-// Borrows from the peer, which has a record.
+// Returns the peer's report, which borrows from it. The peer must have a record.
 struct reach_report reach_report_of(const struct reach_peer *peer);
 
 void reach_reports_open(struct reach_reports *self, struct ledger_access *access);

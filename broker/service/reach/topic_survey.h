@@ -17,7 +17,7 @@ struct reach_replica {
 
 struct reach_topic_facts {
     bool has_stalled;  // the appends of a topic have waited for `stalled_ns`
-    // A sample, which is the same in each survey while no topic is unloaded.
+    // A sample of the replicas, which is the same in each query while no topic is unloaded.
     struct reach_replica replicas[REACH_REPLICAS_MAX];
     size_t replica_count;
 };

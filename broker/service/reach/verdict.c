@@ -6,8 +6,8 @@
 
 #include "runtime/mem.h"
 
-// If less than one in so many brokers would be left to bear the load, cut links between brokers
-// are an outage of all.
+// If fewer than 1/SERVING_PARTS of the brokers would be left to bear the load, cut links between
+// brokers count as an outage of all.
 enum { SERVING_PARTS = 3 };
 
 struct candidate {
@@ -29,8 +29,8 @@ static bool is_cut(const struct reach_report *a, const struct reach_report *b) {
     return misses(a, b) || misses(b, a);
 }
 
-// Below 0: `a` has the better claim to serve. A broker that serves comes before one that has
-// stepped aside, so two brokers never swap their roles.
+// Returns a negative number if `a` has the better claim to serve. A broker that serves comes before
+// one that has stepped aside, so two brokers never swap their roles.
 static int candidate_compare(const void *a, const void *b) {
     const struct candidate *x = a, *y = b;
     int order = x->report->lacks_bookies - y->report->lacks_bookies;
@@ -57,7 +57,8 @@ static struct candidate *candidates_rank(const struct reach_report *reports, siz
     return ranked;
 }
 
-// A bookie that is silent for both would stall the same topics at the other broker.
+// Returns whether `other` reaches more bookies. A bookie that is silent for both would stall the
+// same topics at the other broker.
 static bool has_more_bookies(const struct reach_report *other, const struct reach_report *report) {
     return !other->lacks_bookies &&
            (!other->silent_bookies || other->silent_bookies < report->silent_bookies);

@@ -100,7 +100,8 @@ bool broker_reader_features_wait(const struct broker_reader *reader) {
     return false;
 }
 
-// Holders read by fetches. Like a subscription, a hold keeps its backlog below a new log start.
+// Returns whether a hold still has this entry in its backlog. Holders read by fetches, and like a
+// subscription, a hold keeps its backlog below a new log start.
 static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         if (broker_label_is_hold(rt_bytes_of(at->name)) &&

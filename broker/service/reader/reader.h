@@ -17,7 +17,7 @@ enum broker_reader_state {
 
 struct broker_reader;
 
-// A kind of start, by position or by offset. It finds the entries and keeps the results.
+// A kind of reader, by position or by offset. It finds the entries and keeps the results.
 struct broker_reader_kind {
     // Finds out whether there is something to read. If so, `next` is set.
     enum broker_reader_state (*prepare)(struct broker_reader *reader);
@@ -34,7 +34,7 @@ struct broker_reader {
     bool reads_uncommitted;
     bool is_replay;                      // the broker reads its own state: no dispatch rate applies
     struct broker_allowance *allowance;  // nothing is read while it is used up; may be NULL
-    // The state may have changed. It must not call the reader.
+    // Called when the state may have changed. It must not call the reader.
     void (*changed)(struct broker_reader *reader);
 
     uint64_t throttled_until_ns;  // results from here
@@ -65,7 +65,7 @@ enum broker_reader_state broker_reader_advance(struct broker_reader *reader, siz
                                                bool takes_oversized);
 void broker_reader_fini(struct broker_reader *reader);  // it must not be working
 
-// Returns the first reader of the topic, or the one behind `previous`; NULL: there is none.
+// Returns the first reader of the topic, or the one after `previous`, or NULL if there is none.
 struct broker_reader *broker_reader_next(const struct broker_topic *topic,
                                          const struct broker_reader *previous);
 
@@ -74,7 +74,7 @@ struct broker_reader *broker_reader_next(const struct broker_topic *topic,
 void broker_reader_attach(struct broker_reader *reader, struct broker_topic *topic);  // a ready one
 void broker_reader_work_end(struct broker_reader *reader);
 
-// Fills in the subscription that the features are shown, and that the next functions take.
+// Fills in the stand-in subscription that the features see, and that the next functions take.
 void broker_reader_stand_in(const struct broker_reader *reader, struct broker_subscription *view);
 // Whether a feature is still loading what it needs to judge the entries from `next` on.
 bool broker_reader_features_wait(const struct broker_reader *reader);
@@ -84,7 +84,8 @@ enum broker_dispatch_decision broker_reader_sees(struct broker_reader *reader,
                                                  const struct managed_entry *entry,
                                                  const struct broker_entry_facts *facts,
                                                  bool is_compacted);
-// Takes `size` from the room, and charges the entry to the rates. Returns false if either refuses.
+// Subtracts `size` from the bytes that the read may still take, and charges the entry to the rates.
+// Returns false if either refuses.
 bool broker_reader_take(struct broker_reader *reader, struct broker_subscription *view,
                         const struct broker_stored *entry, size_t size);
 

@@ -11,8 +11,8 @@
 // The caller holds a reference to its service until `done`.
 struct assignment {
     const char *topic;  // a full name; borrowed
-    // RT_ECANCELED: the broker is stopping. RT_EUNSUPPORTED: it has no client of its own. RT_EIO:
-    // the lookup has failed.
+    // Gets RT_ECANCELED if the broker is stopping, RT_EUNSUPPORTED if it has no client of its own,
+    // and RT_EIO if the lookup has failed.
     void (*done)(struct assignment *assignment, rt_err err);
 
     struct broker_service *service;  // private from here

@@ -8,7 +8,8 @@ struct broker_list_round {  // exists while it has queries or reads
     UT_hash_handle hh;
     struct broker_service *service;
     struct rt_buf key;  // the kinds, then the namespace
-    // Queries of the next round; of this one before their `done`; of this one after it.
+    // `waiting`: queries of the next round. `current`: those of this round before their `done`.
+    // `answered`: those after it.
     struct rt_list waiting, current, answered;
     struct broker_topic_snapshot *snapshot;  // NULL: between two rounds
     struct meta_record_op op;

@@ -73,7 +73,7 @@ static void on_list(struct meta_record_op *op, rt_err err) {
     } else {
         broker_topic_snapshot_unref(read);
     }
-    // There is no watch, so the list is read again after a while.
+    // No metadata watch is set, so the list is read again after a while.
     if (!list->is_armed) rt_timer_retry(&list->again, RT_RETRY_NORMAL);
     list_maybe_free(list);
 }

@@ -96,7 +96,8 @@ static void departed_forget(json_t *brokers, const struct broker_peers *peers) {
     }
 }
 
-// Members learn only the numbers that are stored. Returns whether others were added to the record.
+// Exchanges broker numbers with the record. Members learn only the numbers that are stored. Returns
+// whether new numbers were added to the record.
 static bool numbers_exchange(const struct members_search *search, struct broker_peers *peers,
                              json_t *record) {
     json_t *brokers = json_object_get(record, "brokers"),

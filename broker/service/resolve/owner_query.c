@@ -7,10 +7,11 @@
 #include "broker/service/resolve/assignment.h"
 #include "broker/topic/topic.h"
 
-// The bundle may be free again, or seem so on a metadata server that lags, after it was assigned.
+// Assignment is retried, since the bundle may be free again afterwards, or seem so on a metadata
+// server that lags.
 enum { ASSIGNMENTS_MAX = 3 };
 
-// A search may outlive its query, since a question to the owners cannot be canceled.
+// A search may outlive its query, since a request to the owners cannot be canceled.
 struct broker_owner_search {
     struct broker_ask ask;
     struct broker_owner_query *query;  // NULL: answered or abandoned

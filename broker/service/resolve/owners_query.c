@@ -11,7 +11,7 @@ struct partition {
     uint32_t hash, index;
 };
 
-// A search may outlive its query, since a question to the owners cannot be canceled.
+// A search may outlive its query, since a request to the owners cannot be canceled.
 struct owners_search {
     struct broker_owners_query *query;  // NULL: answered
     struct broker_service *service;
@@ -44,7 +44,7 @@ static int partition_compare(const void *a, const void *b) {
     return order ? order : (x->hash > y->hash) - (x->hash < y->hash);
 }
 
-// Valid until the next call.
+// Returns the partition's full name, valid until the next call.
 static struct rt_bytes full_name_of(struct owners_search *search,
                                     const struct partition *partition) {
     const struct broker_surveyed_topic *topic = partition->topic;

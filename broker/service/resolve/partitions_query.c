@@ -121,7 +121,8 @@ static void on_record_synced(struct meta_record_op *op, rt_err err) {
     succeed(search, count);
 }
 
-// The count may include this very topic, if another query has created it meanwhile.
+// Reads the record again with a sync: the tenant's count of topics may include this very topic, if
+// another query has created it meanwhile.
 static void record_sync(struct broker_partitions_search *search) {
     struct rt_buf path = {0};
     broker_partitions_path(&search->name, &path);
@@ -139,7 +140,7 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
     record_create(search);
 }
 
-// Returns false if the tenant has no limit of topics.
+// Starts to claim capacity for `count` topics. Returns false if the tenant has no limit of topics.
 static bool room_claim(struct broker_partitions_search *search, uint32_t count) {
     const struct broker_service *service = search->service;
     if (!broker_tenant_limits_topics(service->loop, &search->name)) return false;

@@ -54,8 +54,8 @@ static int compare(const void *a, const void *b) {
     return rt_bytes_compare(*x, *y);
 }
 
-// Patterns match neither system topics nor those of half messages. Parses only names that may be
-// such.
+// Returns whether the topic is hidden from patterns: a system topic or one of half messages. Parses
+// only names that may be such.
 static bool is_hidden(struct rt_bytes full) {
     struct broker_name name;
     bool may_be = memmem(full.data, full.size, "__", 2) ||

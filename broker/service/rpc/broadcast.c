@@ -63,7 +63,7 @@ static bool on_answered(struct broker_fan_out *fan_out, size_t index,
     return false;
 }
 
-// If one answer is enough, the other brokers are asked only after this one.
+// If one reply is enough, this broker is asked first, and the others only afterwards.
 static void round_continue(struct broker_fan_out *fan_out) {
     struct broker_broadcast_round *round =
         rt_container_of(fan_out, struct broker_broadcast_round, fan_out);

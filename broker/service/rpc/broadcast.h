@@ -17,7 +17,7 @@ struct broker_broadcast {
 
     struct broker_broadcast_round *round;  // private; NULL: it is not under way
 };
-// `question` is copied. Without `done` the struct need not stay in memory.
+// The request `question` is copied. Without `done` the struct need not stay in memory.
 void broker_broadcast_start(struct broker_service *service, struct broker_broadcast *broadcast,
                             struct rt_bytes question);
 // `done` is not called. Harmless if it is not under way.

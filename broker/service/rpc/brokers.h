@@ -33,7 +33,8 @@ struct broker_remote_broker {
 // The registered brokers. The query asks only the first loop, and cannot be abandoned.
 struct broker_remote_brokers {
     const char *listener;  // static: only brokers with this listener count; NULL: all
-    // Runs in a later turn. `brokers` is valid during the call. None: they are not known now.
+    // Runs in a later turn. `brokers` is valid during the call. An empty list means that they are
+    // not known now.
     void (*done)(struct broker_remote_brokers *query, const struct broker_remote_broker *brokers,
                  size_t count);
     bool is_partial;  // result: the registration of a further broker has not been read

@@ -11,12 +11,12 @@
 
 enum { HANDLERS_MAX = 96, ROUTE_CHUNK_SIZE = 512, UNCHARGED_BYTES_MAX = 16 << 10 };
 
-// Calls use a silent connection for two of these intervals. A machine may give its callers up soon
-// after that, as MQTT's shards do.
+// Calls keep using a silent connection for two keep-alive intervals. A machine may give its callers
+// up soon after that, as MQTT's shards do.
 enum { KEEP_ALIVE_MS = 3000 };
 
-// A broker does not read a connection with too many unanswered calls, so bulk calls take a further
-// client when one has its share.
+// A broker does not read a connection with too many unanswered calls, so bulk calls open a further
+// client when one has BULK_CALLS_PER_CLIENT.
 enum { ORDINARY_CLIENT, PROBE_CLIENT, FIRST_BULK_CLIENT, CLIENTS = FIRST_BULK_CLIENT + 128 };
 enum { BULK_CALLS_PER_CLIENT = 512 };
 
@@ -35,8 +35,8 @@ struct broker_remote {
     struct rt_task closed;
 };
 
-// A call on its way. The handler's loop has it, but for `caller`, from the post there until the
-// post back.
+// A call in flight. Except for `caller`, it belongs to the handler's loop from the post there until
+// the post back.
 struct broker_remote_route {
     struct broker_remote_call *caller;  // NULL: abandoned
     struct broker_service *origin;
@@ -113,7 +113,8 @@ static void route_fail(struct broker_remote_route *route, const char *why) {
 
 // ON THE HANDLER'S LOOP
 
-// One large message may end thousands of long polls in one turn, and each answer is a copy.
+// Charges a large bulk reply, and returns false if memory is tight. One large message may end
+// thousands of long polls in one turn, and each reply is a copy.
 static bool answer_charge(struct broker_remote_route *route, size_t size) {
     struct rt_loop *loop = route->request.service->loop;
     if (!route->is_bulk || size <= UNCHARGED_BYTES_MAX) return true;

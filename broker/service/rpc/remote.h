@@ -12,7 +12,7 @@
 enum {
     BROKER_REMOTE_BYTES_MAX = 2 << 20,  // of a request, and of an answer
     BROKER_REMOTE_TIMEOUT_MS = 10000,   // for the answer of another broker
-    // The same for the answers of a handler with `is_bulk`.
+    // The size limit and the timeout for the replies of a handler with `is_bulk`.
     BROKER_REMOTE_BULK_BYTES_MAX = 65 << 20,
     BROKER_REMOTE_BULK_TIMEOUT_MS = 20000
 };
@@ -28,21 +28,21 @@ struct broker_remote_request {
     struct broker_machine *machine;   // for a handler with machines, like `state`
     void *state;
 };
-// `refusal` may be NULL. Both are copied.
+// `refusal` may be NULL. The refusal and the reply are copied.
 void broker_remote_answer(struct broker_remote_request *request,
                           const struct broker_refusal *refusal, struct rt_bytes answer);
 
 struct broker_remote_handler {
     const char *name;  // static, and the same in all releases: "kafka.offsets"
-    // Those of this loop; `run` then has the guarantees of broker_machine_call. NULL: calls go to
-    // the owner of a topic, which is not loaded for them.
+    // The machines of this loop; `run` then has the guarantees of broker_machine_call. If NULL,
+    // calls go to the owner of a topic, which is not loaded for them.
     struct broker_machines *machines;
     void (*run)(struct broker_remote_request *request);  // answers at once or later
     void *context;
     bool is_of_broker;  // calls go to a named broker, and have neither a machine nor a topic
-    // Its answers may be large or late, as those of long polls. Its calls have connections of their
-    // own, so they hold up no others. A large answer becomes a temporary refusal while memory is
-    // short.
+    // The handler's replies may be large or late, as those of long polls. Its calls have
+    // connections of their own, so they hold up no others. A large reply becomes a temporary
+    // refusal while memory is short.
     bool is_bulk;
 };
 // Called on every loop of the broker. The handler is copied, and serves until the broker stops.
@@ -61,8 +61,8 @@ struct broker_remote_call {
     // runs there on a loop that `key` selects.
     struct rt_bytes broker;
     struct rt_bytes bytes;
-    // Runs once, in a later turn. The arguments are valid during the call. Failures on the way have
-    // temporary reasons, but for BROKER_REASON_TOO_LARGE and BROKER_REASON_TOPIC_NAME.
+    // Runs once, in a later turn. The arguments are valid during the call. Failures in transit have
+    // temporary reasons, except for BROKER_REASON_TOO_LARGE and BROKER_REASON_TOPIC_NAME.
     void (*done)(struct broker_remote_call *call, const struct broker_refusal *refusal,
                  struct rt_bytes answer);
     // A caller with many calls to one machine passes on the `found` of an answered call as `place`,

@@ -30,7 +30,7 @@ bool broker_remote_call_decode(struct rt_bytes bytes, struct rt_arena *arena,
     return rt_reader_done(&r);
 }
 
-// A reason travels by its name, because its number differs between releases.
+// A reason is sent by its name, because its number differs between releases.
 void broker_remote_answer_encode(const struct broker_refusal *refusal, struct rt_bytes answer,
                                  struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);

@@ -58,7 +58,7 @@ struct broker_stream_client {
     struct rt_flush flush;
 };
 
-// Polling begins when the first SEND is answered, which then has opened the stream.
+// Polling begins when the first SEND, which opens the stream, is answered.
 void broker_stream_client_init(struct broker_stream_client *client, struct rt_loop *loop,
                                const struct broker_stream_client_ops *ops);
 // For a stream that another call has opened: polls at once. `place` is that call's `found`.
@@ -67,7 +67,7 @@ void broker_stream_client_opened(struct broker_stream_client *client,
 // No callback follows. The struct may be freed, or carry a new stream.
 void broker_stream_client_stop(struct broker_stream_client *client);
 
-// There is new output. It is sent at the end of the turn, or after the SEND in flight.
+// Called when there is new output. It is sent at the end of the turn, or after the SEND in flight.
 static inline void broker_stream_client_wake(struct broker_stream_client *client) {
     if (!client->is_sending) rt_flush_later(client->loop, &client->flush);
 }
@@ -83,7 +83,7 @@ struct broker_stream_server_ops {
     bool (*flush)(struct broker_stream_server *server);
     // Answers the POLL with the next fragment, which may be empty.
     void (*answer)(struct broker_stream_server *server, struct broker_remote_request *poll);
-    // The client has fallen silent or broken the rules. Has to close the server.
+    // Called when the client has fallen silent or broken the protocol. Has to close the server.
     void (*fail)(struct broker_stream_server *server, bool is_silent);
 };
 
@@ -109,13 +109,14 @@ void broker_stream_server_open(struct broker_stream_server **table,
 void broker_stream_server_serve(struct broker_stream_server *server,
                                 struct broker_remote_request *request,
                                 const struct broker_stream_call *call);
-// Refuses the POLL that waits with `why`. NULL: its machine stops, and refuses it.
+// Closes the server, and refuses the waiting POLL with `why`. `why` is NULL if the machine stops,
+// which then refuses the POLL.
 void broker_stream_server_close(struct broker_stream_server **table,
                                 struct broker_stream_server *server, const char *why);
-// For a call that belongs to no stream.
+// Refuses a call that belongs to no stream.
 void broker_stream_refuse(struct broker_remote_request *request, const char *why);
 
-// There is new output. It leaves at the end of the turn, or with the next POLL.
+// Called when there is new output. It is sent at the end of the turn, or with the next POLL.
 static inline void broker_stream_server_wake(struct broker_stream_server *server) {
     rt_flush_later(server->timer.loop, &server->flush);
 }

@@ -1,4 +1,4 @@
-// The end of a stream that makes the calls.
+// The client side of a stream, which makes the calls.
 #include <assert.h>
 
 #include "broker/service/rpc/stream.h"

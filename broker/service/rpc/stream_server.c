@@ -1,4 +1,4 @@
-// The end of a stream that answers the calls.
+// The server side of a stream, which answers the calls.
 #include <assert.h>
 
 #include "broker/service/rpc/stream.h"

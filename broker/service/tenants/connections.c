@@ -6,8 +6,8 @@
 #include "broker/names/tenant.h"
 #include "runtime/accounts/quota.h"
 
-// Without authorization a client can name any number of tenants. Beyond these, only tenants with a
-// limit are noted.
+// Without authorization a client can name any number of tenants. Beyond USES_MAX, only tenants with
+// a limit are tracked.
 enum { USES_MAX = 64 };
 
 struct broker_tenant_use {

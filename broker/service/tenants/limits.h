@@ -14,8 +14,8 @@ struct broker_tenant_amounts {
 
 // A limit that is absent or invalid is RT_QUOTA_NONE. `record` may be NULL.
 struct broker_tenant_amounts broker_tenant_limits_read(const json_t *record);
-// Applies an object with some of the three members. -1 removes a limit, and null leaves it.
-// RT_EINVAL: `record` may be changed in part.
+// Applies an object with some of the three members. -1 removes a limit, and null leaves it. After a
+// failure with RT_EINVAL, `record` may be changed in part.
 rt_err broker_tenant_limits_change(json_t *record, json_t *changes, struct rt_why *why);
 // Returns a new object with the three members.
 json_t *broker_tenant_amounts_json(const struct broker_tenant_amounts *amounts);

@@ -10,7 +10,7 @@ static struct broker_tenant_meter *meter_of(struct rt_task *task) {
     return rt_container_of(task, struct broker_tenant_meter, visit.task);
 }
 
-// The ledgers of a shadow topic are those of its source.
+// A shadow topic counts as 0 bytes, since its ledgers are those of its source.
 static void topic_visit(struct broker_tenant_meter *meter, struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || !topic->name.is_persistent) return;
     const struct meter_tenant *tenant = meter_tenant_find(meter, topic->name.tenant);

@@ -18,7 +18,8 @@ static struct broker_tenant_query *query_of(struct rt_list *link) {
     return rt_container_of(link, struct broker_tenant_query, link);
 }
 
-// Claims of topics are not part of the use: the measurement has found the created topics.
+// Answers the tenant's queries. Claims of topics are not added to the use, since the measurement
+// has found the created topics.
 static void queries_answer(struct meter_tenant *tenant, rt_err err) {
     rt_list_each_safe (node, &tenant->meter->answering) {
         struct broker_tenant_query *query = query_of(node);
@@ -60,7 +61,8 @@ static void claims_lapse(struct meter_tenant *tenant) {
     tenant->lapsing_ns = rt_loop_now(tenant->meter->service->loop) + INTERVAL_MS * RT_NS_PER_MS;
 }
 
-// The next round sends the producers of a full tenant away, so it follows at once.
+// If the tenant has become full, the next round follows at once, since it disconnects the
+// producers.
 static void tenant_conclude(struct meter_tenant *tenant, rt_err err) {
     const bool was_full = tenant->is_full;
     for (enum rt_quota_kind kind = 0; kind < RT_QUOTA_KINDS; kind++) {
@@ -121,7 +123,8 @@ static void round_end(struct broker_tenant_meter *meter, rt_err err) {
     if (meter->service->is_closing) return meter_free(meter);
     for (const struct meter_tenant *at = meter->tenants; at; at = at->hh.next)
         has_work |= at->account || at->is_outdated;
-    // A round that has waited for the metadata service says nothing about the cost of the next one.
+    // The pause at most doubles, since a round that has waited for the metadata service says
+    // nothing about the cost of the next one.
     if (pause_ns > meter->pause_ns * 2) pause_ns = meter->pause_ns * 2;
     meter->pause_ns = pause_ns > INTERVAL_MS * RT_NS_PER_MS ? pause_ns : INTERVAL_MS * RT_NS_PER_MS;
     if (meter->is_hurried || has_work)

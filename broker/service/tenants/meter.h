@@ -16,8 +16,8 @@ struct broker_tenant_meter *broker_tenant_meter_open(struct broker_service *serv
 
 struct broker_tenant_query {
     const char *tenant;  // borrowed until `done`
-    // RT_ENOTFOUND: the tenant does not exist. RT_EUNREACHABLE, RT_ETIMEDOUT: the metadata service
-    // is away or slow. After RT_OK the limits hold on this broker.
+    // Gets RT_ENOTFOUND if the tenant does not exist, and RT_EUNREACHABLE or RT_ETIMEDOUT if the
+    // metadata service is unreachable or slow. After RT_OK the limits hold on this broker.
     void (*done)(struct broker_tenant_query *query, rt_err err);
     // Results. Other brokers report connections and open ledgers only for a tenant with limits.
     struct broker_tenant_amounts limits, used;

@@ -16,7 +16,8 @@
 
 #define ROOT "/loadbalance/geminga-tenants"
 
-// Topics beyond the size count as their records say, without their open ledgers.
+// Topics that do not fit into REPORT_BYTES_MAX count as their records say, without their open
+// ledgers.
 enum { VERSION = 1, EMPTY_REPORT_SIZE = 2, REPORT_BYTES_MAX = 900 << 10, HELD_BITS_MAX = 56 };
 enum { STALE_PAUSES = 3 };
 
@@ -70,8 +71,8 @@ static struct rt_bytes path_of(struct broker_tenant_meter *meter, struct rt_byte
 
 // READING THE OTHERS
 
-// A longer gap between two readings counts as one pause: while the metadata service is away, no
-// broker can renew its report.
+// Tracks how long a report has been unchanged. A longer gap between two readings counts as one
+// pause: while the metadata service is unreachable, no broker can renew its report.
 static bool staleness_note(struct broker_tenant_meter *meter, struct rt_bytes name,
                            const struct meta_record_op *read) {
     struct meter_reporter *known = NULL;

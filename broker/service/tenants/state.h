@@ -97,7 +97,8 @@ static inline bool meter_measures(const struct meter_tenant *tenant, enum rt_quo
     return tenant->is_asked || tenant->limits.of[kind] != RT_QUOTA_NONE;
 }
 
-// The amount is from a record or a report, so the sum is kept far from overflowing.
+// Adds to the tenant's use. The amount comes from a record or a report, so the sum is capped far
+// below overflow.
 static inline void meter_use_add(struct meter_tenant *tenant, enum rt_quota_kind kind,
                                  uint64_t amount) {
     const uint64_t room = (uint64_t)(INT64_MAX / 2 - tenant->used.of[kind]);
@@ -114,7 +115,7 @@ static inline struct meter_stat *meter_stat_find(struct meter_stat *all, uint64_
     return statistic;
 }
 
-// The first value for a key counts.
+// Adds a value, unless the key has one already.
 static inline void meter_stat_add(struct meter_stat **all, struct rt_arena *arena, uint64_t key,
                                   uint64_t value) {
     if (meter_stat_find(*all, key)) return;
@@ -123,11 +124,13 @@ static inline void meter_stat_add(struct meter_stat **all, struct rt_arena *aren
     HASH_ADD(hh, *all, key, sizeof(statistic->key), statistic);
 }
 
-// tenant_list.c. Finds or adds a tenant; ends one, whose limits then hold no more.
+// tenant_list.c. meter_tenant_get finds or adds a tenant. meter_tenant_free ends one, whose limits
+// then no longer apply.
 struct meter_tenant *meter_tenant_get(struct broker_tenant_meter *meter, struct rt_bytes name);
 void meter_tenant_free(struct meter_tenant *tenant);
 
-// reports.c. Adds a report to the statistics of the round; of a stale one only its topics.
+// reports.c. Adds a report to the statistics of the round. Of a stale report only the topics are
+// added.
 void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report, bool is_stale);
 // Forgets the brokers whose report was last read before that time.
 void meter_reporters_forget(struct broker_tenant_meter *meter, uint64_t before_ns);

@@ -1,4 +1,4 @@
-// What a coordinator or participant is asked, and its bytes between brokers. Pure.
+// The requests to a coordinator or participant, and their encoding between brokers. Pure.
 #ifndef GEMINGA_BROKER_SERVICE_TRANSACTIONS_CALL_WIRE_H
 #define GEMINGA_BROKER_SERVICE_TRANSACTIONS_CALL_WIRE_H
 
@@ -7,7 +7,7 @@
 
 #define SERVICE_TXN_HANDLER "transactions"
 
-// The numbers travel between brokers.
+// The numbers are sent between brokers.
 enum service_txn_step {
     SERVICE_STEP_WAKE,
     SERVICE_STEP_BEGIN,  // also adds `topics` and `participant`

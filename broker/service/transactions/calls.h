@@ -7,11 +7,11 @@
 #include "broker/service/rpc/remote.h"
 #include "broker/service/transactions/call_wire.h"
 
-// Owned by the caller, and zeroed but for `done` before its first use.
+// Owned by the caller, and zeroed except for `done` before its first use.
 struct service_txn_call {
-    // Runs once, in a later turn. BROKER_REASON_NO_TXN: the transaction has ended everywhere.
-    // BROKER_REASON_TXN_NOT_OPEN: it is ending, and in the other way if its end was asked for.
-    // BROKER_REASON_NOT_ALLOWED: the role has reached a limit.
+    // Runs once, in a later turn. BROKER_REASON_NO_TXN means that the transaction has ended
+    // everywhere. BROKER_REASON_TXN_NOT_OPEN means that it is ending, with the opposite outcome if
+    // its end was asked for. BROKER_REASON_NOT_ALLOWED means that the role has reached a limit.
     void (*done)(struct service_txn_call *call, const struct broker_refusal *refusal);
     struct broker_txn_id txn;  // the result
 
@@ -29,7 +29,8 @@ void service_txn_call_abandon(struct service_txn_call *call);
 // FOR broker/node, on each loop that has coordinators
 
 void service_txn_calls_serve(struct broker_service *service);
-// The coordinators, which have started, reach this broker by posts instead of through its port.
+// Makes the coordinators, which have started, reach this broker by posts instead of through its
+// port.
 void service_txn_keep_in_process(struct broker_service *service);
 
 #endif

@@ -87,8 +87,8 @@ static void topics_join(struct serving *self, serving_step_fn *next) {
     coordinator_ask(self, join, next);
 }
 
-// After a refusal no caller knows the transaction. Its abort may wait for the caller's machine, so
-// the answer must not wait for the abort.
+// Aborts the transaction after a refusal, since no caller knows it. The abort may wait for the
+// caller's machine, so the reply must not wait for the abort.
 static void on_topics_joined(struct serving *self) {
     if (self->refusal.why) {
         const struct service_txn_order order = {.step = SERVICE_STEP_END, .txn = self->order.txn};
@@ -99,7 +99,7 @@ static void on_topics_joined(struct serving *self) {
     serving_end(self);
 }
 
-// The two records are stored together.
+// Joins the participant and the topics at once, so that the two records are stored together.
 static void on_begun(struct serving *self) {
     const struct service_txn_request join = {.action = SERVICE_TXN_JOIN,
                                              .subscriptions = &self->order.participant,

@@ -4,7 +4,7 @@
 
 #include "runtime/bytes.h"
 
-// Bytes behind their size as a varint.
+// A size as a varint, followed by that many bytes.
 void backup_write_sized(struct rt_writer *w, struct rt_bytes bytes);
 struct rt_bytes backup_read_sized(struct rt_reader *r);
 // A varint. The reader fails if it is above `max`.
@@ -12,12 +12,14 @@ uint64_t backup_read_up_to(struct rt_reader *r, uint64_t max);
 
 // The plain size as a varint, then a frame of Zstandard up to the end.
 void backup_compress(struct rt_bytes plain, struct rt_buf *out);
-// Replaces the content of `out`. RT_ECORRUPT: malformed, or larger than `size_max`.
+// Replaces the content of `out`. Fails with RT_ECORRUPT if the input is malformed, or expands to
+// more than `size_max`.
 rt_err backup_expand(struct rt_bytes packed, size_t size_max, struct rt_buf *out);
 
 // Appends the CRC32C (big-endian) of the bytes of `out` from offset `from` on.
 void backup_sum_append(struct rt_buf *out, size_t from);
-// Removes that checksum from the end of the bytes. False: it is wrong.
+// Removes the checksum of backup_sum_append from the end of the bytes. Returns false if it is
+// wrong.
 bool backup_sum_take(struct rt_bytes *bytes);
 
 #endif

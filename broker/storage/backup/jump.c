@@ -7,9 +7,9 @@
 #include "broker/storage/backup/restored.h"
 #include "broker/storage/log/origin.h"
 
-// The lost cluster is assumed to have used no more ledger ids, and no more offsets of a topic or
-// transaction ids of a coordinator, than this in a second, on average since the cut.
-// The margin is for clocks that differ, and for offsets that a topic's record did not have yet.
+// The lost cluster is assumed to have used, on average since the cut, at most LEDGERS_PER_S ledger
+// ids a second, and NUMBERS_PER_S offsets of a topic or transaction ids of a coordinator. MARGIN_S
+// is for clocks that differ, and for offsets that a topic's record did not have yet.
 enum { LEDGERS_PER_S = 256, NUMBERS_PER_S = 1 << 20, MARGIN_S = 3600 };
 
 #define OFFSETS_PROPERTY "geminga.offsets"  // "LEDGER:ENTRY,END_OFFSET,…"
@@ -35,7 +35,7 @@ static const char *text_of(struct jump *self, const struct proto_ml_info *info, 
     return "";
 }
 
-// Returns the number in the property, behind its first comma if it has one. 0: there is none.
+// Returns the number in the property, after its first comma if it has one, or 0 if there is none.
 static int64_t number_of(struct jump *self, const struct proto_ml_info *info, const char *key) {
     const char *text = text_of(self, info, key), *comma = strchr(text, ',');
     long long number = strtoll(comma ? comma + 1 : text, NULL, 10);
@@ -64,7 +64,7 @@ static const char *number_raise(struct jump *self, const struct proto_ml_info *i
                           (old > reached ? old : reached) + self->seconds * NUMBERS_PER_S);
 }
 
-// A topic without offsets may have got them after the cut.
+// Raises the offset floors, also of a topic without offsets, which may have got them after the cut.
 static void floors_raise(struct jump *self, struct proto_ml_info *info) {
     const char *floor =
         number_raise(self, info, BACKUP_OFFSET_FLOOR, number_of(self, info, OFFSETS_PROPERTY));

@@ -1,5 +1,5 @@
-// The jump of ids and offsets in a cluster whose history has gone back to a cut: by a restore, or
-// by the promotion of a standby. They continue beyond all that the lost cluster can have used.
+// Advances ids and offsets in a cluster that was rolled back to a cut, by a restore or by the
+// promotion of a standby. They continue beyond all values that the lost cluster can have used.
 // Pure.
 #ifndef GEMINGA_BROKER_STORAGE_BACKUP_JUMP_H
 #define GEMINGA_BROKER_STORAGE_BACKUP_JUMP_H
@@ -7,7 +7,7 @@
 #include "broker/records/recovery.h"
 #include "proto/pulsar/managed_ledger.h"
 
-// Returns the time for which the lost cluster may have gone on.
+// Returns for how many seconds the lost cluster may have kept running after the cut.
 int64_t backup_jump_seconds(uint64_t cut_ms, uint64_t now_ms);
 // Raises the offsets of a topic, or the transaction ids of a coordinator's log.
 void backup_jump_topic(struct rt_bytes path, struct proto_ml_info *info, int64_t seconds,

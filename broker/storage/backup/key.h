@@ -16,7 +16,8 @@ enum { BACKUP_KEY_TEXT_MIN = 32 };
 struct backup_key {
     uint8_t bytes[RT_SEAL_KEY_SIZE];
 };
-// The key is the SHA-256 of the text without white space at its end. RT_EINVAL: it is too short.
+// Derives the key as the SHA-256 of the text without trailing white space. Fails with RT_EINVAL if
+// the text is too short.
 rt_err backup_key_parse(struct rt_bytes text, struct backup_key *key, struct rt_why *why);
 rt_err backup_key_read_now(struct rt_machine *machine, const char *path, struct backup_key *key,
                            struct rt_why *why);

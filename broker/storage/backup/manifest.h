@@ -23,7 +23,8 @@ enum { BACKUP_MANIFEST_BYTES_MAX = 1 << 30 };  // of the plain body
 
 struct backup_ledger {
     int64_t id;
-    // Tells this ledger from another with its id, as after a start from older disks.
+    // Distinguishes this ledger from another with the same id, as can exist after a start from
+    // older disks.
     uint64_t identity;
     int64_t length;  // payload bytes of all entries
     const struct backup_piece *pieces;
@@ -34,8 +35,8 @@ struct backup_ledger {
 };
 int64_t backup_ledger_entries(const struct backup_ledger *ledger);
 struct backup_key backup_ledger_key(const struct backup_ledger *ledger);  // `key` is not NULL
-// Opens a piece as the pack has it. The reader borrows from `stored` or `plain`. Errors are those
-// of backup_piece_open.
+// Opens a piece in the form in which its pack stores it. The reader borrows from `stored` or
+// `plain`. Errors are those of backup_piece_open.
 rt_err backup_ledger_piece_open(const struct backup_ledger *ledger,
                                 const struct backup_piece *piece, struct rt_bytes stored,
                                 struct rt_buf *plain, struct backup_piece_reader *reader);
@@ -60,24 +61,27 @@ struct backup_manifest {
     uint64_t lost_lists;
     uint64_t verified_pack;  // the last one that a backup has verified; 0: none
 
-    // Not in the body.
+    // The members below are not part of the encoded body.
     const struct backup_key *key;  // of the HMAC and the snapshot; NULL: the manifest is locked
     bool is_sealed;                // it was decoded from version 3
     uint8_t digest[RT_SHA256_SIZE], hmac[RT_SHA256_SIZE];
 };
 
-// Appends to `out`, and needs `key`. RT_ETOOBIG: the body exceeds its limit.
+// Appends the encoded manifest to `out`; its `key` must be set. Fails with RT_ETOOBIG if the body
+// exceeds its limit.
 rt_err backup_manifest_encode(const struct backup_manifest *manifest, struct rt_buf *out);
-// The result lives in the arena. RT_ECORRUPT, or RT_EUNSUPPORTED for a later version.
+// Decodes a manifest into the arena. Fails with RT_ECORRUPT, or with RT_EUNSUPPORTED for a later
+// version.
 rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct backup_manifest *manifest, struct rt_why *why);
 // Authenticates a decoded manifest with the operator's key, and sets its `key` and that of its
-// ledgers. False: it was made with another key. In versions 1 and 2 only the snapshot shows that.
+// ledgers. Returns false if it was made with another key. In versions 1 and 2 only the snapshot
+// reveals a wrong key.
 bool backup_manifest_unlock(struct backup_manifest *manifest, const struct backup_key *operators,
                             struct rt_arena *arena);
 // Returns the number of lost lists and of ledgers that are cut short, and describes them.
 size_t backup_manifest_gaps(const struct backup_manifest *manifest, struct rt_why *why);
-// NULL: the backup has no such ledger.
+// Returns the ledger with this id, or NULL if the backup has none.
 const struct backup_ledger *backup_manifest_find(const struct backup_manifest *manifest,
                                                  int64_t id);
 

@@ -38,17 +38,17 @@ struct backup_piece_writer {
     struct rt_buf bytes;  // of the piece; the caller frees it
     uint32_t entries;
 };
-// Begins a piece, in place of the one before.
+// Begins a new piece, which replaces the writer's previous one.
 void backup_piece_begin(struct backup_piece_writer *writer, int64_t ledger, int64_t first_entry,
                         int64_t length_before);
-// Returns whether the piece is full and must be ended.
+// Adds an entry. Returns whether the piece is full and must be ended.
 bool backup_piece_add(struct backup_piece_writer *writer, struct rt_bytes payload);
 void backup_piece_end(struct backup_piece_writer *writer);  // it has at least one entry
 
-// Both replace the content of `out`. `nonce` comes from rt_machine_entropy.
+// Sealing and unsealing both replace the content of `out`. `nonce` comes from rt_machine_entropy.
 void backup_piece_seal(struct rt_bytes plain, const struct backup_key *key,
                        const uint8_t nonce[RT_SEAL_NONCE_SIZE], struct rt_buf *out);
-// RT_ECORRUPT: the bytes are damaged, or of another ledger.
+// Fails with RT_ECORRUPT if the bytes are damaged or belong to another ledger.
 rt_err backup_piece_unseal(struct rt_bytes sealed, const struct backup_key *key,
                            struct rt_buf *out);
 
@@ -57,11 +57,11 @@ struct backup_piece_reader {
     int64_t length;  // payload bytes of the ledger before that entry
     struct rt_reader rest;
 };
-// Checks all of a clear piece. RT_ECORRUPT: the bytes are damaged, or of another ledger or range.
-// RT_EUNSUPPORTED: a later version.
+// Validates a whole unencrypted piece and opens it for reading. Fails with RT_ECORRUPT if the bytes
+// are damaged or belong to another ledger or range, and with RT_EUNSUPPORTED for a later version.
 rt_err backup_piece_open(struct rt_bytes bytes, int64_t ledger, const struct backup_piece *piece,
                          struct backup_piece_reader *reader);
-// Takes the next entry, which borrows from the bytes. False: none is left.
+// Reads the next entry, which borrows from the piece's bytes. Returns false if none is left.
 bool backup_piece_next(struct backup_piece_reader *reader, struct rt_bytes *payload);
 
 // The pieces of a ledger, from entry 0 on and without gaps: their number, then for each the

@@ -127,8 +127,9 @@ static int object_compare(const void *one, const void *other) {
                   ((const struct backup_object *)other)->key);
 }
 
-// The keys of one instance have the same prefix and numbers of the same length. An object may be
-// listed twice, and so is a key with several unfinished uploads.
+// Sorts the objects, drops duplicates and returns the new count. The keys of one instance have the
+// same prefix and numbers of equal length. An object may be listed twice, as is a key with several
+// unfinished uploads.
 static size_t objects_sort(struct backup_object *objects, size_t count) {
     size_t distinct = 0;
     qsort(objects, count, sizeof(*objects), object_compare);

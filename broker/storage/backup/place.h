@@ -29,8 +29,9 @@ struct backup_place {
     struct object_store *store;  // the caller opens it with `settings`, and closes it
 };
 
-// Takes s3://BUCKET/PREFIX, gs://, azure:// or oss://, each with the parameters endpoint=URL and
-// region=NAME; or a folder as /PATH or file:///PATH. Texts live in the arena. RT_EINVAL.
+// Parses s3://BUCKET/PREFIX, gs://, azure:// or oss://, each with the parameters endpoint=URL and
+// region=NAME; or a folder as /PATH or file:///PATH. Strings live in the arena. Fails with
+// RT_EINVAL.
 rt_err backup_place_parse(const char *url, struct rt_arena *arena, struct backup_place *place,
                           struct rt_why *why);
 
@@ -44,7 +45,7 @@ enum backup_kind {
 
 // Whether the text can be an instance id in a name: 1 to 64 letters, digits and hyphens.
 bool backup_instance_is_valid(const char *instance);
-// Returns the name of an object. That of a hold is continued by "-RESTORED".
+// Returns the name of an object. The full name of a hold has the suffix "-RESTORED" in addition.
 const char *backup_object_key(const struct backup_place *place, enum backup_kind kind,
                               const char *instance, uint64_t number, struct rt_arena *arena);
 
@@ -74,14 +75,14 @@ struct backup_listing {
 void backup_list(const struct backup_place *place, struct backup_listing *listing);
 // Returns the index of the object with this number in a listing of one instance, or `count`.
 size_t backup_listing_find(const struct backup_listing *listing, uint64_t number);
-// The same for the first object with at least this number.
+// Like backup_listing_find, but finds the first object with at least this number.
 size_t backup_listing_from(const struct backup_listing *listing, uint64_t number);
 uint64_t backup_listing_last(const struct backup_listing *listing);  // the highest number, or 0
 // Returns the number of the last backup if it has left packs but no manifest, otherwise 0.
 uint64_t backup_listing_unfinished(const struct backup_listing *packs,
                                    const struct backup_listing *manifests);
 
-// READS a whole object, in steps. RT_ETOOBIG: it has more than 4 GiB.
+// READS a whole object, in steps. Fails with RT_ETOOBIG if it has more than 4 GiB.
 struct backup_load {
     const char *key;  // borrowed until done
     void (*done)(struct backup_load *load, rt_err err);
@@ -91,7 +92,7 @@ struct backup_load {
     struct object_store *store;  // private
 };
 void backup_load(const struct backup_place *place, struct backup_load *load);
-// Decodes the manifest that `load` has read, and checks that it belongs to its name.
+// Decodes the manifest that `load` has read, and checks that it matches the object's name.
 rt_err backup_manifest_take(const struct backup_load *load, const struct backup_object *object,
                             struct rt_arena *arena, struct backup_manifest *manifest,
                             struct rt_why *why);

@@ -60,7 +60,7 @@ static uint64_t now_ns(const struct backup_refill_state *self) {
     return rt_loop_now(self->context->loop);
 }
 
-// Returns whether the refill is closing. It is freed with the end of its last operation.
+// Returns whether the refill is closing. If so, frees it once its last operation has ended.
 static bool is_closing(struct backup_refill_state *self) {
     if (!self->closed) return false;
     if (self->is_at_record || self->is_listing || self->is_closing_store) return true;
@@ -92,7 +92,8 @@ static void on_released(struct object_delete *release, rt_err err) {
                     release->why.text);
 }
 
-// The source logs why a place cannot be opened.
+// Opens the backup's store unless it is open. A failure is not logged here, since the backup source
+// logs it.
 static bool place_open(struct backup_refill_state *self) {
     if (self->place.store) return true;
     rt_arena_clear(&self->place_arena);
@@ -225,7 +226,8 @@ static void progress_write(struct backup_refill_state *self) {
     struct rt_buf record = {0};
     restored->ledgers_left = (self->left.size + self->failed.size) / sizeof(int64_t);
     for (size_t i = 0; i < FILLS; i++) restored->ledgers_left += self->slots[i].is_busy;
-    // The count lacks deleted ledgers, and those of a broker's last second before a crash.
+    // `bytes_copied` misses deleted ledgers and those copied in a broker's last second before a
+    // crash, so it is set to the total at the end.
     if (!restored->ledgers_left) restored->bytes_copied = restored->bytes;
     if (!restored->ledgers_left) self->problem.text[0] = '\0';
     restored->problem = self->problem.text;

@@ -22,7 +22,7 @@ struct backup_refill {
 };
 
 void backup_refill_open(struct backup_refill *refill);
-// Also for one that was never opened, so `loop` is given.
+// Also accepts a refill that was never opened, which is why it takes `loop`.
 void backup_refill_close(struct backup_refill *refill, struct rt_loop *loop,
                          struct rt_task *closed);
 

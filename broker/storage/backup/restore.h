@@ -53,18 +53,18 @@ struct backup_restore {
     rt_err err;
 };
 
-// Completes once, later, and has closed the store by then.
+// Completes once, asynchronously, after it has closed the store.
 void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop);
 void backup_restore_fini(struct backup_restore *self);
 
 struct backup_tree_sink {
-    // The parents of a node may be missing. An error ends the listing.
+    // Receives a node, whose parents may be missing. Returning an error ends the listing.
     rt_err (*add)(struct backup_tree_sink *sink, struct rt_bytes path, struct rt_bytes data,
                   const struct proto_zk_stored_stat *stat, const struct proto_zk_acls *acls,
                   struct rt_why *why);
 };
-// After a successful fetch. Pure, but for the sink. RT_ETOOBIG: a topic could not be loaded with
-// this request_size_max.
+// Passes the restored metadata tree to `sink`, after a successful fetch. Pure except for the sink.
+// Fails with RT_ETOOBIG if a topic could not be loaded with this request_size_max.
 rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_sink *sink,
                            struct rt_why *why);
 

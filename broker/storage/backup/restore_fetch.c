@@ -26,7 +26,7 @@ static void on_released(struct object_delete *release, rt_err err) {
     store_close(rt_container_of(release, struct backup_restore, release));
 }
 
-// `why` is NULL if the restore's own has the reason.
+// Ends the fetch. `why` is NULL if `self->why` already has the reason.
 static void fetch_end(struct backup_restore *self, rt_err err, const struct rt_why *why) {
     self->err = err;
     if (why) self->why = *why;
@@ -86,7 +86,8 @@ static bool is_whole(const struct backup_restore *self, const struct backup_ledg
     return !ledger->is_cut_short;
 }
 
-// `why` describes the first pack that cannot be used.
+// Fails the fetch if ledgers lack entries, unless `accepts_missing` is set. `why` describes the
+// first unusable pack.
 static void packs_judge(struct backup_restore *self) {
     for (size_t i = 0; i < self->manifest.ledger_count; i++)
         self->incomplete_ledgers += !is_whole(self, &self->manifest.ledgers[i]);
@@ -116,8 +117,8 @@ static void on_probed(struct object_get *get, rt_err err) {
     pack_next(self);
 }
 
-// A listing may omit a pack, and still calls it archived once the store has restored it. So a read
-// decides about each pack that the listing does not show as usable.
+// Probes the next needed pack that the listing does not show as usable, by reading it. A listing
+// may omit a pack, or still report it as archived after the store has restored it.
 static void pack_next(struct backup_restore *self) {
     const struct backup_listing *listed = &self->listing;
     const struct needed_pack *all = (const void *)self->needed.data;
@@ -186,7 +187,7 @@ static void on_manifest(struct backup_load *load, rt_err err) {
     backup_load(&self->place, load);
 }
 
-// A place that can only be read is no reason to refuse a restore.
+// Goes on even if the hold could not be written, so that a read-only location can be restored from.
 static void on_held(struct backup_save *hold, rt_err err) {
     struct backup_restore *self = rt_container_of(hold, struct backup_restore, hold);
     if (err) rt_why_write(&self->unheld, "%s (%s)", hold->why.text, rt_err_name(err));
@@ -260,7 +261,8 @@ void backup_restore_fetch(struct backup_restore *self, struct rt_loop *loop) {
         backup_restored_place(&self->restored, self->login, &self->arena, &self->place, &self->why);
     if (!err && self->instance && !backup_instance_is_valid(self->instance))
         err = rt_why_set(&self->why, RT_EINVAL, "an instance id has letters, digits and hyphens");
-    // An empty folder looks like a share that is not mounted, and would be tried for long.
+    // Limits the wait, since an empty folder looks like an unmounted share and would be retried for
+    // a long time.
     if (!err && self->place.settings.folder)
         self->place.settings.wait_timeout_ms = FOLDER_TIMEOUT_MS;
     if (!err) err = object_store_open(loop, &self->place.settings, &self->place.store, &self->why);

@@ -14,7 +14,7 @@
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
 #define TOPICS_ROOT "/managed-ledgers"
 
-// What describes the former cluster, not its data.
+// Nodes that are not restored, because they describe the former cluster, not its data.
 static const char *const left_out[] = {"/zookeeper",
                                        "/admin/backup",
                                        "/admin/ledger-instance",
@@ -84,8 +84,8 @@ static void offloads_drop(struct tree *self, struct proto_ml_info *info) {
     info->ledgers = ledgers;
 }
 
-// PAGES of topics (broker/storage/log/pages) are made anew, since their ledgers are offloaded no
-// more. The snapshot has them in front of the topics.
+// PAGES of topics (broker/storage/log/pages) are rebuilt, since their ledgers are no longer
+// offloaded. In the snapshot they come before the topics.
 
 static bool is_page_of_topic(struct rt_bytes path) {
     const struct rt_bytes root = RT_BYTES_LITERAL(BROKER_PAGES_ROOT "/");
@@ -112,7 +112,7 @@ static const char *page_path(struct tree *self, struct rt_bytes topic, enum brok
     return rt_arena_text(&self->arena, rt_buf_bytes(&self->data));
 }
 
-// Copies a row without its place, which has most of its bytes.
+// Copies a row without its location in tiered storage, which makes up most of its bytes.
 static struct proto_ml_ledger row_copy(struct rt_arena *arena, struct proto_ml_ledger row) {
     struct proto_ml_property *properties =
         rt_arena_zero(arena, row.property_count + 1, sizeof(*properties));
@@ -125,7 +125,8 @@ static struct proto_ml_ledger row_copy(struct rt_arena *arena, struct proto_ml_l
     return row;
 }
 
-// row_copy has left room for the property.
+// Marks the row as followed by a gap, unless it is marked. row_copy has reserved a slot for the
+// property.
 static void gap_mark(struct rt_arena *arena, struct proto_ml_ledger *copy) {
     if (broker_page_summarize(copy, 1, arena).before_gap >= 0) return;
     ((struct proto_ml_property *)copy->properties)[copy->property_count++] =
@@ -172,7 +173,7 @@ static rt_err pages_flatten(struct tree *self, struct rt_bytes topic,
                          page->first_ledger, page->last_ledger);
         else
             at += page->count;
-        // The gap behind the last ledger of a page may be known to the directory only.
+        // A gap after the last ledger of a page may be recorded only in the directory.
         if (at && (is_lost || page->before_gap == page->last_ledger))
             gap_mark(&self->arena, &all[at - 1]);
     }
@@ -182,7 +183,7 @@ static rt_err pages_flatten(struct tree *self, struct rt_bytes topic,
     return RT_OK;
 }
 
-// The most data that a broker can write to this path, and read.
+// Returns the largest data size that a broker can both write to this path and read back.
 static size_t size_max_at(const struct tree *self, struct rt_bytes path) {
     size_t frame = self->restore->request_size_max;
     size_t overhead = PROTO_ZK_DATA_REPLY_OVERHEAD + strlen(self->manifest->chroot) + path.size;
@@ -218,7 +219,8 @@ static rt_err pages_remake(struct tree *self, const struct backup_record *node,
 
 // THE RECORDS OF TOPICS
 
-// A record that cannot be decoded stays as it is, and its topic says so when it is loaded.
+// Rewrites a topic's record for the restore. A record that cannot be decoded stays as it is, and
+// its topic reports the damage when it is loaded.
 static rt_err topic_change(struct tree *self, const struct backup_record *node,
                            struct rt_bytes *changed) {
     struct broker_log_record record;
@@ -248,8 +250,8 @@ static rt_err node_take(struct tree *self, const struct backup_record *record) {
     for (size_t i = 0; i < sizeof(left_out) / sizeof(left_out[0]); i++) {
         if (is_below(record->path, left_out[i])) return RT_OK;
     }
-    // The folder may have been lost, too, and an empty one would count as a share that is not
-    // mounted.
+    // Skips the records of offload folders: a folder may have been lost, too, and an empty one
+    // would count as an unmounted share.
     if (is_below(record->path, OFFLOAD_FOLDERS)) return RT_OK;
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(BROKER_RECOVERY_PATH))) {
         RT_IGNORE(broker_recovery_decode(record->data, &self->earlier));  // a new one replaces it
@@ -326,7 +328,8 @@ static rt_err records_take(struct tree *self,
 
 // NEW NODES
 
-// A ledger that was only in tiered storage has no metadata in the snapshot.
+// Creates metadata for the ledgers that were only in tiered storage, since the snapshot has none
+// for them.
 static rt_err offloaded_ledgers_make(struct tree *self) {
     const struct proto_ledger_metadata metadata = {.has_ctime = true,
                                                    .ctime_ms = (int64_t)self->manifest->cut_ms};
@@ -374,7 +377,7 @@ static rt_err cluster_make(struct tree *self) {
     struct rt_bytes custody = offload_custody_of_restored(
         self->custody, rt_bytes_of(restored->instance), restored->restored_ms, &self->arena);
     if (!err) err = node_make(self, OFFLOAD_CUSTODY_PATH, "", custody, 0);
-    // Also without ledgers a broker has to delete the hold.
+    // At least 1, since a broker has to delete the hold even if there are no ledgers.
     restored->ledgers_left = restored->ledgers ? restored->ledgers : 1;
     rt_buf_clear(&self->data);
     backup_restored_encode(restored, &self->data);

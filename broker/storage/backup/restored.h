@@ -16,8 +16,8 @@
 #define BACKUP_RESTORED_PATH "/admin/restore"
 // A property of restored topics: no new message gets an offset below this decimal number.
 #define BACKUP_OFFSET_FLOOR "geminga.offsetFloor"
-// The same for entries that are counted later, with "LEDGER,FLOOR;" for each restore: the floor of
-// the ledgers from that id on.
+// Like BACKUP_OFFSET_FLOOR, for entries that are counted later. It has "LEDGER,FLOOR;" for each
+// restore: the floor of the ledgers from that id on.
 #define BACKUP_LEDGER_FLOORS "geminga.ledgerFloors"
 
 struct backup_restored {
@@ -32,7 +32,7 @@ struct backup_restored {
     uint64_t bytes_copied;  // at least
 };
 void backup_restored_encode(const struct backup_restored *restored, struct rt_buf *out);
-// The result lives in the arena. RT_ECORRUPT.
+// Decodes the record into the arena. Fails with RT_ECORRUPT.
 rt_err backup_restored_decode(struct rt_bytes bytes, struct rt_arena *arena,
                               struct backup_restored *restored, struct rt_why *why);
 const char *backup_hold_key(const struct backup_place *place,
@@ -44,7 +44,8 @@ struct backup_login {
     const char *url, *key_id, *key_secret;
     const struct backup_login *newer;  // takes precedence for its own URL; may be NULL
 };
-// Parses the place of the backup. It gets the credentials if they are for its URL.
+// Parses the location of the backup, and gives it the credentials in `login` if they are for its
+// URL.
 rt_err backup_restored_place(const struct backup_restored *restored, struct backup_login login,
                              struct rt_arena *arena, struct backup_place *place,
                              struct rt_why *why);
@@ -52,9 +53,9 @@ rt_err backup_restored_place(const struct backup_restored *restored, struct back
 void backup_note_write(struct ledger_preference preference, const struct backup_ledger *ledger,
                        struct rt_buf *out);
 struct ledger_preference backup_note_preference(struct rt_bytes note);  // none if it is invalid
-// Returns false if the pieces are not sealed.
+// Reads the key from `note`. Returns false if the pieces are not sealed.
 bool backup_note_key(struct rt_bytes note, struct backup_key *key);
-// Finds the piece with this entry. False: there is none, or the note is invalid.
+// Finds the piece with this entry. Returns false if there is none, or `note` is invalid.
 bool backup_note_find(struct rt_bytes note, int64_t entry, struct backup_piece *piece);
 
 #endif

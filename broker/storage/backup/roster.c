@@ -47,7 +47,7 @@ static bool is_name(struct rt_bytes line) {
     return line.size && line.size <= NAME_SIZE_MAX;
 }
 
-// The listed objects are in the order of their keys.
+// Returns whether the listing, which is sorted by key, has `key`.
 static bool is_listed(const struct backup_listing *listing, const char *key) {
     size_t low = 0, high = listing->count;
     while (low < high) {

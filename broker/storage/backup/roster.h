@@ -16,10 +16,10 @@
 
 #include "broker/storage/backup/place.h"
 
-// Like backup_save, for a manifest or a hold. It also writes the roster anew, with the objects that
-// exist and this one. A manifest is stored only after that. A hold
-// is stored first, since it protects its backup in most stores without the roster, whose error is
-// then the result. `place` is borrowed until done, and its store stays open until then.
+// Like backup_save, for a manifest or a hold, but also rewrites the roster with the existing
+// objects and this one. A manifest is stored after the roster. A hold is stored before it, since in
+// most stores it protects its backup even without the roster; a roster error is still reported.
+// `place` is borrowed, and its store stays open, until done.
 void backup_save_enrolled(const struct backup_place *place, struct backup_save *save,
                           enum backup_kind kind, const char *instance);
 

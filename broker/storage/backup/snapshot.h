@@ -54,20 +54,21 @@ struct backup_snapshot_reader {
     struct rt_seal seal;
     uint64_t number;
 };
-// Borrows the bytes. RT_EACCESS: the backup was made with another key. RT_ECORRUPT.
-// RT_EUNSUPPORTED: a later version. The reader must be finished also after an error.
+// Opens a snapshot, borrowing the bytes. Fails with RT_EACCESS if the backup was made with another
+// key, RT_ECORRUPT if it is damaged, and RT_EUNSUPPORTED for a later version. The reader must be
+// finished even after an error.
 rt_err backup_snapshot_open(struct backup_snapshot_reader *reader, struct rt_bytes bytes,
                             const struct backup_key *key, const char *instance, uint64_t id,
                             struct rt_why *why);
-// The record is valid until the next call. RT_ENOTFOUND: the snapshot has ended, and was whole.
-// RT_ECORRUPT.
+// Reads the next record, which is valid until the next call. Returns RT_ENOTFOUND at the end of a
+// complete snapshot, and RT_ECORRUPT if it is damaged.
 rt_err backup_snapshot_next(struct backup_snapshot_reader *reader, struct backup_record *record,
                             struct rt_why *why);
 void backup_snapshot_reader_fini(struct backup_snapshot_reader *reader);
 
 struct proto_zk_acls backup_acl_copy(const struct proto_zk_acls *acl, struct rt_arena *arena);
 
-// One record in clear.
+// Write and read one unencrypted record.
 void backup_record_write(struct rt_writer *w, const struct backup_record *record);
 bool backup_record_read(struct rt_reader *r, struct rt_arena *arena, struct backup_record *record);
 

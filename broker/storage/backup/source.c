@@ -113,7 +113,7 @@ static void readers_answer(struct source_piece *piece) {
 
 // PIECES
 
-// The readers of a piece that is not cached fail.
+// Answers the readers of a piece and frees it. They fail if the piece is not cached.
 static void piece_drop(struct source_piece *piece) {
     struct backup_source *self = piece->source;
     readers_answer(piece);

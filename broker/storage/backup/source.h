@@ -13,9 +13,10 @@
 void backup_source_open(struct rt_loop *loop, struct meta_records *records,
                         struct ledger_client *client);
 void backup_source_set_login(struct ledger_client *client, struct backup_login login);
-// Reads that are under way fail. Call it before the records and the client are closed.
+// Closes the source, which fails pending reads. Call it before the records and the client are
+// closed.
 void backup_source_close(struct ledger_client *client, struct rt_task *closed);
-// Why the last read has failed; "": none has.
+// Returns the reason for the last failed read, or "" if none has failed.
 const char *backup_source_problem(const struct ledger_client *client);
 
 #endif

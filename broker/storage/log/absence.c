@@ -4,7 +4,7 @@
 #include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
-// Readers that wait ask again within this time, also if the store hangs each time.
+// Waiting readers retry within this time, even if the store hangs on each attempt.
 enum { FORGOTTEN_MS = 90000 };
 
 const char *managed_absence_text(rt_err err) {

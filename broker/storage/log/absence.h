@@ -12,7 +12,7 @@
 
 #include "broker/storage/log/managed.h"
 
-// The first entry that readers have lately asked for in vain.
+// The first entry that readers have recently failed to read.
 struct managed_absence {
     uint64_t ordinal;
     rt_err err;                  // of its storage
@@ -21,8 +21,8 @@ struct managed_absence {
 
 // Returns NULL if no reader waits. Valid during this turn.
 const struct managed_absence *managed_ledger_absence(const struct managed_ledger *ledger);
-// Says for operators what this error of a storage means. Has no text of the store, so tenants may
-// see it.
+// Describes a storage error for operators. The result contains no text from the store, so tenants
+// may see it.
 const char *managed_absence_text(rt_err err);
 
 #endif

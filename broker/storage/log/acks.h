@@ -60,7 +60,7 @@ uint64_t broker_acks_next_acked(const struct broker_acks *acks, uint64_t from);
 uint64_t broker_acks_word(const struct broker_acks *acks, uint64_t from);
 // Returns the remaining messages of a batch. NULL: none of its messages or all are acknowledged.
 const struct broker_batch_acks *broker_acks_batch(const struct broker_acks *acks, uint64_t ordinal);
-// Returns how many of the entry's messages are not acknowledged. NULL: all of them.
+// Returns how many of the entry's messages are not acknowledged: all of them if `batch` is NULL.
 uint32_t broker_batch_acks_left(const struct broker_batch_acks *batch, uint32_t messages);
 // Returns the number of unacknowledged entries in a log whose last entry has the ordinal `last`.
 uint64_t broker_acks_backlog(const struct broker_acks *acks, uint64_t last);

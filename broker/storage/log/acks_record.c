@@ -31,7 +31,8 @@ static void ranges_save(const struct broker_acks *acks,
     }
 }
 
-// Copies whole words, because a moving subscription may write a million gaps every second.
+// Saves one ledger's acknowledgements as a bitmap. Copies whole words, because an active
+// subscription may write a million gaps every second.
 static void span_save(const struct broker_acks *acks, const struct broker_ledger_span *span,
                       struct rt_arena *arena, struct proto_ml_ledger_bits *bits) {
     size_t word_count = (size_t)((span->entries + WORD_BITS - 1) / WORD_BITS);

@@ -4,8 +4,8 @@
 
 #include "runtime/mem.h"
 
-// While cursors wait, managed ledgers get only this part of their limit. They do not stop, because
-// a broker gives up its stop when no topic is closed for some time.
+// While cursors wait, managed ledgers get only 1/LEDGER_SHARE of their limit. They still make
+// progress, because a broker gives up its shutdown when no topic is closed for some time.
 enum { LEDGER_SHARE = 16 };
 
 void managed_close_queue_init(struct managed_close_queue *queue, unsigned admitted_max) {
@@ -48,7 +48,7 @@ bool managed_close_queue_enter(struct managed_close_queue *queue,
     return false;
 }
 
-// Returns false if no waiting ticket has room.
+// Admits one waiting ticket. Returns false if there is no capacity for any.
 static bool next_admit(struct managed_close_queue *queue) {
     for (unsigned kind = 0; kind < MANAGED_CLOSE_KINDS; kind++) {
         struct managed_close_line *line = &queue->lines[kind];

@@ -47,7 +47,7 @@ bool managed_close_queue_enter(struct managed_close_queue *queue,
                                managed_close_admitted_fn *on_admitted);
 bool managed_close_queue_has_waiting(const struct managed_close_queue *queue,
                                      enum managed_close_kind kind);
-// Returns a ticket in any state. It may enter again.
+// Gives back a ticket, whatever its state. The ticket may enter again.
 void managed_close_queue_leave(struct managed_close_queue *queue,
                                struct managed_close_ticket *ticket);
 

@@ -144,7 +144,8 @@ struct purge {
 
 static void purge_next(struct purge *self);
 
-// RT_EAGAIN: another broker has written the cursor, so it has the topic now.
+// Ends the purge. RT_EAGAIN becomes RT_ELOCKED: another broker has written the cursor, so it owns
+// the topic now.
 static void purge_end(struct purge *self, rt_err err) {
     managed_op_end(self->ledger->context->loop, self->op, err == RT_EAGAIN ? RT_ELOCKED : err);
     rt_arena_fini(&self->names);

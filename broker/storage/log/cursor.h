@@ -35,7 +35,7 @@ struct managed_cursor_open {
     struct rt_why why;
     managed_cursor_open_done_fn *done;  // private
 };
-// `name` is encoded, as in the path of the record. RT_ENOTFOUND.
+// Opens a cursor. `name` is encoded, as in the path of the record. May fail with RT_ENOTFOUND.
 void managed_cursor_open(struct managed_ledger *ledger, struct managed_cursor_open *open,
                          const char *name, const struct managed_cursor_options *options,
                          managed_cursor_open_done_fn *done);
@@ -66,14 +66,16 @@ bool managed_cursor_ack_upto(struct managed_cursor *cursor, uint64_t ordinal);
 bool managed_cursor_ack_batch(struct managed_cursor *cursor, uint64_t ordinal,
                               const uint64_t *words, size_t word_count);
 void managed_cursor_reset(struct managed_cursor *cursor, uint64_t done);
-// Replace all properties or numbers by copies of these. Stored as acknowledgements are.
+// Replace all properties or numbers by copies of the given ones. The change is stored in the same
+// way as acknowledgements.
 void managed_cursor_set_properties(struct managed_cursor *cursor,
                                    const struct proto_ml_property *properties, size_t count);
 void managed_cursor_set_position_properties(struct managed_cursor *cursor,
                                             const struct proto_ml_number *numbers, size_t count);
 
 void managed_cursor_set_write_delay(struct managed_cursor *cursor, uint64_t delay_ms);
-// Completes when all changes up to now are stored. RT_ELOCKED: another broker owns the topic.
+// Completes when all changes up to now are stored. Fails with RT_ELOCKED if another broker owns the
+// topic.
 void managed_cursor_flush(struct managed_cursor *cursor, struct managed_op *op,
                           managed_op_done_fn *done);
 // Gives up waiting for a flush; the changes are stored nevertheless as soon as possible. Returns

@@ -92,7 +92,7 @@ void managed_cursor_free(struct managed_cursor *cursor);
 // cursor_write.c
 void managed_cursor_write_init(struct managed_cursor *cursor);
 void managed_cursor_changed(struct managed_cursor *cursor);  // state that goes to the ledger
-// Properties, which are only in the record.
+// Records a change of the properties, which are stored only in the cursor's record.
 void managed_cursor_properties_changed(struct managed_cursor *cursor);
 void managed_cursor_write_now(struct managed_cursor *cursor);  // unless a write is under way
 void managed_cursor_encode(struct managed_cursor *cursor, bool in_record);

@@ -1,4 +1,4 @@
-// Single numbers among those that are stored with the position of a cursor.
+// Gets and sets single named numbers that are stored with the position of a cursor.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_CURSOR_NUMBERS_H
 #define GEMINGA_BROKER_STORAGE_LOG_CURSOR_NUMBERS_H
 
@@ -6,7 +6,7 @@
 
 // Returns false, and leaves `value` alone, if the cursor has no such number.
 bool managed_cursor_number(const struct managed_cursor *cursor, const char *name, int64_t *value);
-// `value` NULL: removes the number. The other numbers stay.
+// Sets one number, or removes it if `value` is NULL. The other numbers stay.
 void managed_cursor_set_number(struct managed_cursor *cursor, const char *name,
                                const int64_t *value);
 // Makes the next write store the whole state in the cursor's record, which then names no ledger.

@@ -85,7 +85,8 @@ static void on_topic_record(struct meta_record_op *op, rt_err err) {
 static void load(struct managed_cursor *cursor, const struct proto_ml_acks *acks) {
     struct cursor_work *work = managed_cursor_work(cursor);
     work->state = *acks;
-    // Bookies tell of the newest entries of an open ledger late, but what was acknowledged exists.
+    // Bookies report the newest entries of an open ledger late, but an acknowledged entry must
+    // exist.
     if (cursor->ledger->shadow) managed_shadow_learn(cursor->ledger, broker_acks_newest(acks));
     if (!broker_acks_names_unknown(&cursor->ledger->ledger_list, acks))
         return ownership_take(cursor);

@@ -8,15 +8,16 @@
 #include "runtime/log.h"
 
 enum {
-    // If there are more, a bitmap is written, which only newer brokers can read.
+    // With more ranges than this, a bitmap is written, which only newer brokers can read.
     RANGES_MAX = 10000,
     RECORD_BYTES_MAX = 512 << 10,  // maximum size of a record in the metadata service
-    // A record that names a ledger has its numbers too, for the case that the ledger is lost. More
-    // than these are left out, because they may be those of thousands of producers.
+    // A record that names a ledger also holds the cursor's numbers, in case the ledger is lost.
+    // More than this many are left out, because they may be those of thousands of producers.
     RECORD_NUMBERS_MAX = 64,
     // Smaller than the largest frame that bookies accept by default, 5 MiB.
     ENTRY_BYTES_MAX = (5 << 20) - (4 << 10),
-    // The rest is for acknowledgements of entries that consumers have when the state becomes full.
+    // The state counts as full at this size. The rest of an entry is reserved for acknowledgements
+    // of entries that consumers already hold at that time.
     FULL_BYTES = 4 << 20
 };
 
@@ -83,7 +84,8 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
     if (!in_record && has_many_holes(&cursor->acks)) form = BROKER_ACKS_BITS;
     rt_arena_clear(&cursor->arena);
     rt_buf_clear(&cursor->bytes);
-    // A bitmap for each dropped ledger would grow without end.
+    // Lists only the kept ledgers, since one bitmap per dropped ledger would grow the state without
+    // limit.
     if (form == BROKER_ACKS_BITS) {
         bool is_long = managed_ledger_directory(cursor->ledger)->count;
         managed_ledger_list_kept(cursor->ledger, cursor->acks.done,
@@ -254,7 +256,8 @@ static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *don
     return true;
 }
 
-// Returns false if no change is pinned, or the state is too large for the record.
+// Writes the state to the record if a change is pinned. Returns false if none is, or the state is
+// too large for the record.
 static bool pinned_record(struct managed_cursor *cursor) {
     const uint64_t writing = cursor->writing;
     if (cursor->pinned > cursor->written && state_record(cursor, on_record)) return true;
@@ -318,7 +321,8 @@ static void on_created(struct ledger_open *open, rt_err err) {
         rt_log_warn("managed", "could not create a ledger for a cursor path=%s err=%s",
                     cursor->path, rt_err_name(err));
         managed_lose_if_suspended(cursor->ledger);
-        // A seek, for example, cannot wait for so long.
+        // A pending flush, such as that of a seek, cannot wait for the retry, so the state goes to
+        // the record.
         bool is_awaited = !cursor->is_closing && !rt_list_is_empty(&cursor->flushes);
         if (is_awaited && state_record(cursor, on_record)) return;
         return own_ledger_failed(cursor);
@@ -445,7 +449,8 @@ void managed_cursor_write_now(struct managed_cursor *cursor) {
     }
     rt_timer_cancel(&cursor->write_delay);
     cursor->is_writing = true;
-    // Its state has no acknowledgements of the entries that the log lacks.
+    // Refuses to write for a partial log: the state would lack the acknowledgements of the missing
+    // entries.
     if (cursor->ledger->is_partial && !cursor->is_deleting) return write_refuse(cursor);
     if (cursor->is_closing) return final_write(cursor);
     if (cursor->changes == cursor->written) {

@@ -5,7 +5,7 @@
 #include "broker/storage/log/managed.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 
-// True from the refused append until the managed ledger has a new ledger.
+// Returns true from the refused append until the managed ledger has a new ledger.
 bool managed_ledger_is_fenced(const struct managed_ledger *ledger);
 // The metadata and id of the ledger that takes the appends, valid in this turn. NULL: there is
 // none.

@@ -8,7 +8,8 @@
 #include "meta/client/records_mount.h"
 #include "runtime/log.h"
 
-// A long outage of a store leaves more intents than one listing can return.
+// Intents are spread over folders, since a long outage of a store leaves more than one listing can
+// return.
 enum { FOLDERS = 16 };
 
 struct managed_intent {
@@ -42,7 +43,8 @@ static bool has_objects(const struct managed_ledger *ledger, const struct proto_
            managed_source_tiered(ledger->context, item);
 }
 
-// A whole page that the record drops is its own intent (pages/disposal.c).
+// Collects the dropped ledgers that have offloaded objects. A whole page that the record drops
+// serves as its own intent (pages/disposal.c).
 static void dropped_find(const struct managed_ledger *ledger, const struct proto_ml_info *next,
                          struct rt_buf *dropped) {
     const struct proto_ml_info *info = &ledger->info->info;
@@ -78,7 +80,8 @@ static void intent_encode(const struct managed_ledger *ledger, const struct rt_b
     broker_record_compress(out, &ledger->options.record, ledger->info->compression);
 }
 
-// A topic that cannot be trimmed is worse than objects that may stay.
+// Goes on even if the intent could not be stored: a topic that cannot be trimmed is worse than
+// leftover objects.
 static void on_stored(struct meta_record_op *op, rt_err err) {
     const struct managed_intent intent = *rt_container_of(op, struct managed_intent, op);
     if (err) {

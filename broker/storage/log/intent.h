@@ -14,8 +14,8 @@
 // Properties: the path of the topic's record, and the version of it that was to be replaced.
 #define MANAGED_INTENT_RECORD "record"
 #define MANAGED_INTENT_VERSION "version"
-// A topic's own offload policy ends with the topic. If it has credentials, intents have it as this
-// property. For dropped pages it is the record of this name in their folder.
+// A topic's own offload policy is deleted with the topic. If the policy has credentials, intents
+// carry it as this property. For dropped pages it is in the record of this name in their folder.
 #define MANAGED_INTENT_POLICY "policy"
 
 struct managed_ledger;

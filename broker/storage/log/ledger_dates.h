@@ -12,16 +12,19 @@
 
 struct managed_cursor;
 
-// Ledgers that are created from now on get a date. Other topics save the room in their records.
+// Gives a date to the ledgers that are created from now on. Other topics omit dates, to keep their
+// records small.
 void managed_ledger_date_new_ledgers(struct managed_ledger *ledger);
-// Returns milliseconds of the wall clock. 0: the topic has no such ledger, or it has no date.
+// Returns a ledger's date in wall-clock milliseconds, or 0 if the topic has no such ledger or it
+// has no date.
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id);
 uint64_t managed_ledger_date(const struct proto_ml_ledger *item);  // the same for its record; pure
 
 // Notes the earliest and the latest publish time of a closed ledger in its row. Pure.
 void managed_ledger_times_note(struct rt_arena *arena, struct proto_ml_ledger *item,
                                uint64_t earliest_ms, uint64_t latest_ms);
-// Returns false if the row lacks them. Pure.
+// Reads the publish times that managed_ledger_times_note has stored. Returns false if the row lacks
+// them. Pure.
 bool managed_ledger_times(const struct proto_ml_ledger *item, uint64_t *earliest_ms,
                           uint64_t *latest_ms);
 

@@ -95,8 +95,8 @@ static size_t index_of(const struct broker_ledger_list *ledger_list, size_t numb
     return number <= gone ? 0 : number - gone < max ? number - gone : max;
 }
 
-// Narrows the indexes of a search from 0 and *high to the last group that begins with a ledger of
-// at most `ledger`, and in front of `ordinal`.
+// Narrows a search range, initially 0 to *high, to the last group that begins before `ordinal` with
+// a ledger id of at most `ledger`.
 static void range_narrow(const struct broker_ledger_list *ledger_list, int64_t ledger,
                          uint64_t ordinal, size_t *low, size_t *high) {
     const struct broker_span_filler *filler = ledger_list->filler;

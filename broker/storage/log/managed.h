@@ -161,7 +161,7 @@ bool managed_ledger_is_shadow(const struct managed_ledger *ledger);
 // Returns the record that lists the ledgers with the topic's entries: of a shadow topic that of its
 // source topic, otherwise managed_ledger_info. Valid during this turn.
 const struct proto_ml_info *managed_ledger_stored(const struct managed_ledger *ledger);
-// Returns the name of the managed ledger that has this record.
+// Returns the name of the managed ledger whose record managed_ledger_stored returns.
 const char *managed_ledger_stored_name(const struct managed_ledger *ledger);
 
 // APPENDING. Appends complete strictly in order.
@@ -193,8 +193,8 @@ size_t managed_ledger_payload_max(const struct managed_ledger *ledger);
 rt_err managed_ledger_append(struct managed_ledger *ledger, struct managed_add *add,
                              struct rt_slice payload, managed_add_done_fn *done);
 
-// For shadow topics: the source topic has stored an entry at `position`. It and all before it can
-// be read when this completes. RT_EINVAL: there is no such position.
+// Tells a shadow topic that its source topic has stored an entry at `position`. That entry and all
+// before it can be read when this completes. Fails with RT_EINVAL if there is no such position.
 rt_err managed_ledger_append_copy(struct managed_ledger *ledger, struct managed_add *add,
                                   struct proto_ml_position position, managed_add_done_fn *done);
 
@@ -355,11 +355,11 @@ void managed_ledger_set_properties(struct managed_ledger *ledger, struct managed
                                    const struct proto_ml_property *properties, size_t count,
                                    managed_op_done_fn *done);
 // Terminates the topic: nothing can be appended any more, ever. Pending entries are appended first.
-// RT_EUNSUPPORTED: it is a shadow topic.
+// Fails with RT_EUNSUPPORTED for a shadow topic.
 void managed_ledger_terminate(struct managed_ledger *ledger, struct managed_op *op,
                               managed_op_done_fn *done);
 // Deletes the topic's record and its ledgers. The caller still has to close the managed ledger.
-// RT_EBUSY: the topic has cursors.
+// Fails with RT_EBUSY if the topic has cursors.
 void managed_ledger_delete(struct managed_ledger *ledger, struct managed_op *op,
                            managed_op_done_fn *done);
 

@@ -11,7 +11,8 @@ static struct managed_add *add_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_add, link);
 }
 
-// A small entry costs the bookies as much as half a kilobyte of a large one.
+// Returns what an append counts in the window: its size, plus 512 bytes for the bookies' cost per
+// entry.
 static size_t window_bytes(const struct managed_add *add) {
     return add->payload.size + 512;
 }
@@ -84,7 +85,8 @@ static void on_failed(struct managed_ledger *ledger, struct managed_add *add, rt
             "could not append to a ledger, so the topic gets a new one topic=%s ledger=%lld err=%s",
             ledger->name, (long long)ledger->current->id, rt_err_name(err));
     ledger->failure = err;
-    // Later entries must not be stored without this one, so all fail. Their producers send again.
+    // Later entries must not be stored without this oversized one, so all fail. Their producers
+    // resend them.
     if (add->payload.size > managed_ledger_payload_max(ledger))
         managed_topic_lost(ledger, RT_ETOOBIG);
     ledger->sent_count--;
@@ -182,8 +184,8 @@ static rt_err append_send(struct ledger *writer, struct managed_add *add) {
     return ledger_append_summed(writer, &add->add, add->payload, add->crc32c, on_added);
 }
 
-// The replacement of a ledger relies on a queue that drains, so it is never held up. A log with
-// overdue appends goes on when they end.
+// Returns whether the next append may be sent now. A rollover needs the queue to drain, so it is
+// never held up. A log with overdue appends continues when they end.
 static bool has_turn(struct managed_ledger *ledger) {
     if (ledger->job == MANAGED_JOB_ROLLOVER || ledger->mirror || ledger->appends_ended) return true;
     return !managed_window_is_overdue(&ledger->appending) &&
@@ -195,7 +197,8 @@ static bool lacks_acks(const struct managed_ledger *ledger) {
            ledger_metadata(ledger->current->writer)->ack_quorum < ledger->acks_min;
 }
 
-// RT_EBUSY: the bookies have no room. RT_EAGAIN: the tenant has to wait for its turn.
+// Sends the queued appends. Fails with RT_EBUSY if the bookies have no capacity, and with RT_EAGAIN
+// if the tenant has to wait for its turn.
 static rt_err queue_send(struct managed_ledger *ledger) {
     if (rt_list_is_empty(&ledger->queue)) return RT_OK;
     const uint64_t now_ms = managed_now_ms(ledger);
@@ -257,7 +260,7 @@ void managed_append_init(struct managed_ledger *ledger) {
     managed_wait_limit_end(ledger);
 }
 
-// A copy that a listener or a feature has made is the tenant's from here on.
+// Charges a payload copy that a listener or a feature has made to the tenant from now on.
 static void payload_charge(const struct managed_ledger *ledger, struct rt_slab *slab) {
     struct rt_budget *charged = slab->budget;
     if (charged && charged->whole) return;

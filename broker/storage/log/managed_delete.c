@@ -23,7 +23,7 @@ struct deletion {
 
 static void deletion_end(struct deletion *deletion, bool is_erased) {
     struct managed_ledger *owner = deletion->owner;
-    // An upload that is not complete may still create its objects.
+    // An incomplete upload does not count as erased, since it may still create its objects.
     managed_intent_drop(deletion->intent, is_erased && deletion->ledger.offload.complete);
     rt_list_remove(&deletion->link);
     rt_arena_fini(&deletion->arena);
@@ -75,7 +75,8 @@ static void delete_from(struct managed_ledger *owner, const struct managed_sourc
     source->erase(&deletion->erase);
 }
 
-// Names the object as Pulsar's offloaders do, so that an operator can find and delete it.
+// Logs an object that stays in tiered storage. Names it as Pulsar's offloaders do, so that an
+// operator can find and delete it.
 static void remaining_object_log(const struct managed_ledger *owner,
                                  const struct proto_ml_ledger *ledger) {
     uint64_t msb = (uint64_t)ledger->offload.uid_msb, lsb = (uint64_t)ledger->offload.uid_lsb;

@@ -2,7 +2,7 @@
 #include "broker/storage/log/managed_internal.h"
 
 enum { HANDLES_IDLE_MAX = 8 };
-// The read-ahead of a ledger ends with its handle, so more handles stay while they are in use.
+// Freeing a handle ends its ledger's read-ahead, so more handles are kept while they are in use.
 enum { HANDLES_AHEAD_MAX = 128, AHEAD_IDLE_MS = 30000 };
 
 static void handle_free(struct managed_handle *handle) {

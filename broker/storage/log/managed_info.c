@@ -43,8 +43,8 @@ static struct rt_bytes property_of(const struct proto_ml_info *info, const char 
     return (struct rt_bytes){0};
 }
 
-// Pulsar's brokers copy the ledgers of the source topic into the record of a shadow topic. They are
-// not this topic's: it must neither recover nor delete them.
+// Drops the source topic's ledgers, which Pulsar's brokers copy into the record of a shadow topic.
+// The shadow topic must neither recover nor delete them.
 static void foreign_ledgers_drop(const struct managed_info *info) {
     struct managed_info *own = (struct managed_info *)info;
     if (info == &nothing || !property_of(&info->info, BROKER_SHADOW_SOURCE).size) return;
@@ -138,8 +138,8 @@ void managed_job_end(struct managed_ledger *ledger) {
 // the topic recovers these ledgers, and the next change of the record removes the property.
 #define UNCLOSED RT_BYTES_LITERAL("geminga.unclosed")
 
-// A property of the last ledger, from the write that replaces a writable ledger by it until the
-// next write: see managed_mirror.c.
+// A property of the last ledger. It is set by the write in which that ledger replaces a writable
+// one, and lasts until the next write: see managed_mirror.c.
 #define MIRROR RT_BYTES_LITERAL("geminga.mirror")
 
 #define BEFORE_GAP RT_BYTES_LITERAL(BROKER_BEFORE_GAP_KEY)
@@ -162,7 +162,7 @@ bool managed_info_may_end_in_mirror(const struct proto_ml_info *info) {
     return !last->has_entries && ledger_has(last, MIRROR);
 }
 
-// Gives the ledger a copy of its properties without `key`, with room for one more.
+// Gives the ledger a copy of its properties without `key`, with a free slot for one more.
 static struct proto_ml_property *property_remove(struct rt_arena *arena,
                                                  struct proto_ml_ledger *item,
                                                  struct rt_bytes key) {
@@ -277,7 +277,8 @@ static void on_written(struct meta_record_op *op, rt_err err) {
     work->written(ledger, err);
 }
 
-// The record of a non-persistent topic is only in memory. That of any other topic was too large.
+// Completes a write that was not sent: with success for a non-persistent topic, whose record is
+// only in memory, and otherwise with RT_ETOOBIG, since the record was too large.
 static void write_skipped(struct rt_task *task) {
     struct managed_job_state *work = rt_container_of(task, struct managed_job_state, write_skipped);
     on_written(&work->record, work->owner->is_non_persistent ? RT_OK : RT_ETOOBIG);

@@ -71,7 +71,8 @@ struct managed_cache_share {
     struct rt_budget *budget;  // its memory in flight
 };
 
-// When other tenants leave little memory, the caches must not make the tenant's reads small.
+// Whether the tenant's caches may grow by `more`. They get at most a quarter of its memory, so that
+// they do not force small reads when other tenants leave little.
 static inline bool managed_cache_share_fits(const struct managed_cache_share *share, size_t more) {
     return share->bytes + more <= rt_budget_room(share->budget) / 4;
 }
@@ -129,7 +130,8 @@ struct managed_job_state {
     struct managed_removal *removals;
     size_t removal_count;
     struct managed_intent *intent;  // of the change that is being written; NULL: none
-    // The pages of the draft; the records to create before it; the block of a page that it adds.
+    // The draft's page directory; the page records to create before the draft is written; the table
+    // block of a page that the draft adds.
     struct broker_directory directory;
     struct broker_built_page created[2];
     unsigned created_count;
@@ -180,7 +182,8 @@ struct managed_ledger {
     int64_t closed_bytes;
     bool has_closed;
     bool dates_ledgers;  // ledger_dates.h
-    // struct managed_add: waiting, sent, failed and to be sent again.
+    // Lists of struct managed_add: those waiting, those sent, and those that failed and must be
+    // resent.
     struct rt_list queue, sent, again;
     size_t pending_bytes, sent_count;
     uint64_t progress_ns;  // when an add last ended, or began while no other was pending
@@ -212,8 +215,8 @@ struct managed_ledger {
     void (*current_closed)(struct managed_ledger *ledger, rt_err err);
     bool is_non_persistent;  // non-persistent topic: the record exists only in memory
     rt_err lost;
-    // A forced opening has not found all entries. What is stored of the log and of its cursors may
-    // be deleted, but not changed, since the deletion may not come about.
+    // A forced opening has not found all entries. The stored state of the log and of its cursors
+    // may be deleted, but not changed, since the deletion may never happen.
     bool is_partial;
     bool is_terminating, is_closing, is_losing;  // is_losing: events->lost is about to be called
     struct managed_close_ticket close_ticket;
@@ -263,7 +266,7 @@ bool managed_info_is_unclosed(const struct proto_ml_ledger *item);
 // Whether the last ledger may hold only copies of entries of the one before it (managed_mirror.c).
 bool managed_info_may_end_in_mirror(const struct proto_ml_info *info);
 void managed_draft_mark_mirror(struct managed_draft *draft);  // says so of its new last ledger
-// Notes that thinning has dropped the ledger behind this one.
+// Records that thinning has dropped the ledger after this one.
 void managed_draft_mark_gap(struct managed_draft *draft, size_t index);
 bool managed_info_is_before_gap(const struct proto_ml_ledger *item);
 // Copies the record for a change and fills in the end of the last ledger if it was closed. Valid
@@ -286,18 +289,20 @@ rt_err managed_absence_judge(struct managed_read *read, rt_err err);
 // Cancels the handle's reads as soon as the bookies can give this entry of its ledger, unless
 // tiered storage answers in time.
 void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
-// A read or the opening of the handle has ended, and is still one of its users.
+// Called when a read or the opening of the handle has ended, while it still counts as a user of the
+// handle.
 void managed_probe_note_answer(struct managed_handle *handle);
 
-// intent.c
-// Stores an intent for the offloaded ledgers that `next` drops, if there are any, as the `intent`
-// of the job. The job has a hold on it.
+// intent.c Stores an intent for the offloaded ledgers that `next` drops, if there are any, as the
+// `intent` of the job. The job holds a reference to it.
 void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
                           void (*intended)(struct managed_ledger *ledger));
-// Makes an intent of the record at `path`, which has these ledgers. The caller has a hold on it.
+// Turns the record at `path`, which lists these ledgers, into an intent. The caller gets a
+// reference to it.
 struct managed_intent *managed_intent_adopt(struct managed_ledger *ledger, struct rt_bytes path,
                                             const struct proto_ml_info *dropped);
-// Both accept NULL. The last hold deletes the intent if the objects of all its ledgers are erased.
+// Take and drop a reference; both accept NULL. Dropping the last one deletes the intent if the
+// objects of all its ledgers are erased.
 struct managed_intent *managed_intent_hold(struct managed_intent *intent);
 void managed_intent_drop(struct managed_intent *intent, bool has_erased);
 void managed_intent_end(struct managed_ledger *ledger);  // drops the job's hold
@@ -305,13 +310,14 @@ void managed_intent_end(struct managed_ledger *ledger);  // drops the job's hold
 // managed_delete.c
 void managed_delete_under(struct managed_ledger *owner, const struct managed_removal *removal,
                           struct managed_intent *intent);
-// The same under the intent of the running job.
+// Calls managed_delete_under with the intent of the running job.
 static inline void managed_delete(struct managed_ledger *owner,
                                   const struct managed_removal *removal) {
     managed_delete_under(owner, removal, owner->work->intent);
 }
-// Makes deletions that wait for their next attempt try for the last time. Those in tiered storage
-// go on alone. Returns whether all others have ended; otherwise ledger_run is called again then.
+// Makes deletions that wait for a retry try one last time. Deletions in tiered storage continue on
+// their own. Returns whether all others have ended; if not, ledger_run is called again when they
+// have.
 bool managed_deletions_end(struct managed_ledger *ledger);
 
 // managed_mirror.c
@@ -338,7 +344,7 @@ bool managed_shadow_begin(struct managed_ledger *ledger,
 // Whether the source topic's record may have changed since it was read: then a ledger that does not
 // exist is perhaps not lost but offloaded.
 bool managed_shadow_is_behind(const struct managed_ledger *ledger);
-// The source topic has a confirmed entry at this position, which may be news.
+// Records that the source topic has a confirmed entry at this position, which may not be known yet.
 void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position);
 // Whether the list has entries of a last ledger that the source topic has dropped since. Entries
 // cannot leave the list, so the topic has to be loaded again.
@@ -387,7 +393,7 @@ struct managed_handle *managed_handle_add(struct managed_ledger *ledger, int64_t
 struct managed_handle *managed_handle_find(const struct managed_ledger *ledger, int64_t id,
                                            const struct managed_source_kind *kind);
 void managed_handle_release(struct managed_handle *handle);
-// Ends its opening and its reads without waiting for tiered storage.
+// Ends the handle's opening and its reads without waiting for tiered storage.
 void managed_handle_cancel(struct managed_handle *handle);
 void managed_handles_forget(struct managed_ledger *ledger, int64_t id);  // the ledger is deleted
 bool managed_handles_close(struct managed_ledger *ledger);  // false: some are still being opened
@@ -415,9 +421,10 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used);
 void managed_tail_put(struct managed_tail *tail, const struct managed_entry *entry,
                       struct rt_slab_pool *slabs);
 const struct managed_entry *managed_tail_find(const struct managed_tail *tail, uint64_t ordinal);
-// Counts bytes of either cache of the log for the loop and the tenant. `more` may be negative.
+// Adds `more` bytes, which may be negative, to the cache usage of the loop and the tenant. Serves
+// both caches of the log.
 void managed_tail_count(struct managed_tail *tail, ptrdiff_t more);
-// Whether the loop, and the tenant's share of it, have room for this much more in the caches.
+// Whether the cache limits of the loop and of the tenant's share allow `more` additional bytes.
 bool managed_tail_may_cache(const struct managed_tail *tail, size_t more);
 void managed_tail_clear(struct managed_tail *tail);
 void managed_tail_fini(struct managed_tail *tail);

@@ -243,7 +243,8 @@ static void on_proof_written(struct managed_op *write, rt_err err) {
     rt_free(self);
 }
 
-// A write that has begun proves nothing for a later call.
+// Starts the write for the waiting calls. Later calls need a new write, since one that has already
+// begun proves nothing for them.
 static void on_proof_due(struct rt_timer *timer) {
     struct managed_proof *self = rt_container_of(timer, struct managed_proof, delay);
     self->ledger->proof = NULL;

@@ -36,7 +36,7 @@ void managed_mirror_begin(struct managed_ledger *ledger, struct ledger *next) {
     *ledger->mirror = (struct managed_mirror){.owner = ledger, .ledger = next};
 }
 
-// Numbers of copies refer to this mirror only.
+// Clears the copy numbers of the appends, which are valid for this mirror only.
 static void numbers_clear(const struct rt_list *adds) {
     rt_list_each (node, adds) rt_container_of(node, struct managed_add, link)->copy = 0;
 }

@@ -75,7 +75,7 @@ static bool precedes_mirror(const struct managed_ledger *ledger, int64_t id) {
 
 static bool needs_recovery(const struct managed_draft *draft, size_t at) {
     const struct proto_ml_ledger *item = &draft->ledgers[at];
-    // The bookies may have deleted it.
+    // An offloaded ledger is not recovered, since the bookies may have deleted it.
     if (item->has_offload && item->offload.complete) return false;
     return at + 1 == draft->next.ledger_count || item->entries <= 0 ||
            managed_info_is_unclosed(item) || precedes_mirror(draft->owner, item->ledger);
@@ -164,8 +164,9 @@ static void recover_next(struct managed_ledger *ledger) {
                 ledger->options.recipe.password, LEDGER_RECOVER, recovered);
 }
 
-// The record or its pages cannot be read. A forced opening goes on without them, and leaves the
-// record as it is. After its deletion, the collector of orphans finds the pages and the ledgers.
+// Called when the record or its pages cannot be read. A forced opening goes on without them, and
+// leaves the record as it is. After the record's deletion, the collector of orphans finds the pages
+// and the ledgers.
 static void unreadable_open(struct managed_ledger *ledger, rt_err err) {
     if (!ledger->opening->is_forced) return opened(ledger, err);
     ledger->opening->unrecovered = err;
@@ -209,7 +210,8 @@ static void first_record_encode(const struct managed_ledger *ledger, struct rt_b
 
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct managed_ledger *ledger = rt_container_of(op, struct managed_job_state, record)->owner;
-    // Another broker created the record at the same time, or it still has to name the source.
+    // Reads the record if another broker created it at the same time, or if the shadow source still
+    // has to be added to it.
     if (err == RT_EEXIST || (!err && ledger->options.shadow_source)) return record_read(ledger);
     if (err) {
         rt_why_write(&ledger->opening->why, "creating %s", ledger->path);

@@ -6,11 +6,11 @@
 
 enum { MANAGED_PROOF_INTERVAL_MS = 100 };
 
-// Writes the record as it is, which fails for a former owner.
+// Rewrites the record unchanged, which fails if this broker no longer owns the topic.
 void managed_ledger_rewrite(struct managed_ledger *ledger, struct managed_op *op,
                             managed_op_done_fn *done);
-// The same for requests that clients can repeat at will: these writes are MANAGED_PROOF_INTERVAL_MS
-// apart, and each serves all calls before it. The log has to stay open.
+// Like managed_ledger_rewrite, for requests that clients can repeat at will: the writes are
+// MANAGED_PROOF_INTERVAL_MS apart, and each serves all calls before it. The log has to stay open.
 void managed_ledger_prove(struct managed_ledger *ledger, struct managed_op *op,
                           managed_op_done_fn *done);
 

@@ -5,7 +5,7 @@
 #include "broker/storage/log/thinning.h"
 
 // A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES. Reads shrink as the tenant's
-// room in memory fills, down to SMALL_BYTES.
+// memory budget fills, down to SMALL_BYTES.
 enum { SHARED_COUNT = 100, SHARED_BYTES = 1 << 20, SMALL_BYTES = 64 << 10 };
 // A ledger's client may ask for this many entries at once, before it knows their size.
 enum { BLIND_COUNT = 16 };
@@ -18,7 +18,7 @@ static struct managed_read *read_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_read, link);
 }
 
-// A search for one entry shares just that.
+// Whether the read fetches more than it needs. Shared reads do, except a search for a single entry.
 static bool reads_ahead(const struct managed_read *read) {
     return read->is_shared && (!read->suffices || read->count_max > 1);
 }
@@ -78,8 +78,9 @@ static struct rt_budget *budget_of(const struct managed_ledger *ledger) {
     return rt_flight_budget(ledger->context->loop, ledger->options.account);
 }
 
-// The entries lie in the receive buffers of a connection that all tenants share. A buffer becomes
-// the tenant's if its entries fill half of it, or if memory is scarce: buffers are small then.
+// Charges the entries to the tenant. They lie in the receive buffers of a connection that all
+// tenants share. A buffer is charged to the tenant if its entries fill half of it, or if memory is
+// scarce: buffers are small then.
 static void entries_charge(const struct managed_ledger *ledger, const struct ledger_read *read) {
     struct rt_budget *process = rt_flight_budget(ledger->context->loop, NULL);
     size_t bytes = 0;
@@ -115,7 +116,7 @@ static struct proto_ml_ledger ledger_at(const struct managed_ledger *ledger, uin
     return row ? *row : (struct proto_ml_ledger){.ledger = id};
 }
 
-// Returns the page that has the ledger's row, unless that is in memory.
+// Returns the page that has the ledger's row if that page is not in memory, otherwise NULL.
 static const struct broker_page *page_lacking(const struct managed_ledger *ledger, int64_t id) {
     const struct broker_page *page = managed_ledger_page(ledger, id);
     return page && !managed_page_rows(ledger, page) ? page : NULL;
@@ -135,7 +136,8 @@ static bool next_source(struct managed_read *read, rt_err err, bool is_lost) {
     if (!is_lost && !read->doubt) read->doubt = err;
     if (err == RT_EUNREACHABLE && read->source != &managed_bookies)
         read->ledger->tiered_down_ms = managed_now_ms(read->ledger);
-    // The row has left memory during the read. Without it no source can show a loss.
+    // The ledger's row was evicted during the read. Without the row, no source can prove that the
+    // entry is lost.
     if (page_lacking(read->ledger, ledger.ledger)) {
         if (!read->doubt) read->doubt = RT_EUNREACHABLE;
         if (read->is_second) return false;
@@ -185,7 +187,8 @@ static bool reads_again(struct managed_read *read, rt_err err) {
     return false;
 }
 
-// Tiered storage has limits of its own, and is no queue that publishes wait in.
+// Only reads from bookies use the window. Tiered storage has limits of its own, and publishes do
+// not queue behind its reads.
 static bool uses_window(const struct managed_read *read) {
     return read->handle->kind == &managed_bookies;
 }
@@ -212,14 +215,15 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     next_read_ahead(handle);
     if (!err && read->is_shared) managed_read_cache_put(read);
     waiting_reads_resume(read, err);
-    // After the waiting reads have taken their entries from the cache.
+    // Shrinks the cache only now, after the waiting reads have taken their entries from it.
     managed_read_cache_limit(read->ledger);
     if (read->ledger->read_cache_bytes) managed_tenant_note_cached(read->ledger);
     managed_handle_release(handle);
     read->done(read, managed_absence_judge(read, err));
 }
 
-// Returns 0 if the read has no limit.
+// Returns how many bytes the read may fetch within the tenant's budget, or 0 if the read has no
+// limit.
 static size_t size_allowed(const struct managed_read *read) {
     const struct rt_budget *budget = budget_of(read->ledger);
     size_t size = read->size_max, room = rt_budget_room(budget), used = rt_budget_used(budget);
@@ -231,8 +235,8 @@ static size_t size_allowed(const struct managed_read *read) {
     return size < allowed ? size : allowed;
 }
 
-// The size of an entry is not known before it has come, so the mean of its ledger stands for it, or
-// the largest entry of the latest read.
+// Estimates the size of an entry before it is read: the mean of its ledger, or the largest entry of
+// the latest read.
 static size_t entry_bytes_guess(const struct managed_read *read,
                                 const struct proto_ml_ledger *item) {
     const struct managed_ledger *ledger = read->ledger;
@@ -244,10 +248,10 @@ static size_t entry_bytes_guess(const struct managed_read *read,
     return mean > ledger->largest_read_bytes ? mean : ledger->largest_read_bytes;
 }
 
-// Charges the entries before they are asked for, so that readers who begin at the same time see
-// each other. Tiered storage has limits of its own, and its outage must not stop reads from the
-// bookies. Searches do not wait for memory and keep no entries, so beyond the tenant's room their
-// charges would only take that of other tenants.
+// Charges the entries before they are requested, so that concurrent readers see each other's usage.
+// Reads from tiered storage are not charged: it has its own limits, and its outage must not stop
+// reads from the bookies. Searches do not wait for memory and keep no entries, so they are not
+// charged beyond the tenant's budget, which would only take memory from other tenants.
 static void coming_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
     if (!read->charge.bytes && !rt_budget_admits(budget_of(read->ledger), 0)) return;
     size_t entry = entry_bytes_guess(read, item), size = size_allowed(read);
@@ -454,7 +458,8 @@ static bool summary_suffices(struct managed_read *read, const struct broker_page
     return read->suffices(read, &outline);
 }
 
-// Needs no ledger of the entry. Finding that would unpack the spans of each page that is probed.
+// Whether the summary of the entry's page answers a search. Avoids finding the entry's ledger,
+// which would unpack the spans of each page that is probed.
 static bool loaded_summary_suffices(struct managed_read *read) {
     uint64_t before = 0, end = 0;
     const struct broker_page *page =
@@ -564,7 +569,8 @@ static void read_begin(struct managed_read *read) {
     if (read->first > broker_ledger_list_last(ledger_list))
         return read_end_later(read, RT_ENOTFOUND);
     if (loaded_summary_suffices(read)) return read_end_later(read, RT_OK);
-    // Also if a cache has the entry: offsets must not count what the next owner lacks.
+    // A thinned entry counts as gone even if it is cached: offsets must not count entries that the
+    // next owner lacks.
     uint64_t thinned = managed_ledger_thinned_upto(read->ledger, read->first);
     if (thinned) return read_end_gone(read, thinned);
     if (from_tail(read)) return;

@@ -93,7 +93,7 @@ bool managed_read_cache_take(struct managed_read *read) {
         unsigned skipped = (unsigned)(read->first - first);
         copy(read, chunk->entries + skipped, chunk->count - skipped);
         chunk->is_used = true;
-        // Moves it to the end: the least recently used chunk is dropped first.
+        // Moves the chunk to the end, since the least recently used chunk is dropped first.
         rt_list_remove(node);
         rt_list_push_back(&ledger->read_cache, node);
         return true;

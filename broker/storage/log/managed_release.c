@@ -1,4 +1,4 @@
-// Deletes ledgers from the bookies that were offloaded long enough ago.
+// Deletes the bookies' copies of ledgers that were offloaded long enough ago.
 #include <inttypes.h>
 
 #include "broker/storage/log/managed_internal.h"
@@ -15,7 +15,7 @@ static bool is_newest(const struct managed_ledger *ledger, int64_t id) {
     return broker_ledger_list_end(&ledger->ledger_list).ledger == id;
 }
 
-// `last` is the ordinal at which a ledger ends.
+// Whether the ledger that ends at the ordinal `last` must stay on the bookies.
 static bool is_kept(const struct managed_release *release, uint64_t last) {
     uint64_t replayed = release->ledger->replayed_from;
     return (release->kept_from && last >= release->kept_from) || (replayed && last >= replayed);

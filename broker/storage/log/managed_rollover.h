@@ -1,20 +1,20 @@
-// A new ledger on request, for a writer that wants to delete the entries so far.
+// Starts a new ledger on request, for a writer that wants to delete the entries written so far.
 #ifndef GEMINGA_BROKER_STORAGE_LOG_MANAGED_ROLLOVER_H
 #define GEMINGA_BROKER_STORAGE_LOG_MANAGED_ROLLOVER_H
 
 #include "broker/storage/log/managed.h"
 
-// The current ledger counts as full. Later appends go to the next one, unless the metadata service
+// Marks the current ledger as full. Later appends go to the next one, unless the metadata service
 // is slow.
 void managed_ledger_roll(struct managed_ledger *ledger);
 // Whether the current ledger has this ack quorum and as many writable bookies, or a new one would.
 bool managed_ledger_can_have_acks(const struct managed_ledger *ledger, unsigned count);
-// The next append goes only to a ledger with at least this ack quorum, so another one is replaced.
-// If no such ledger can be created, the pending appends fail. Later ledgers have the quorum too,
-// until there are too few bookies for it.
+// Makes the next append go to a ledger with at least this ack quorum, replacing a current ledger
+// with a smaller one. If no such ledger can be created, the pending appends fail. Later ledgers
+// have the quorum too, until there are too few bookies for it.
 void managed_ledger_demand_acks(struct managed_ledger *ledger, unsigned count);
-// Takes shape, preference and isolation for later ledgers. If one of the last two has changed, the
-// current ledger counts as full.
+// Sets the shape, preference and isolation of later ledgers. If the preference or the isolation has
+// changed, the current ledger counts as full.
 void managed_ledger_replicate_by(struct managed_ledger *ledger, const struct ledger_recipe *wanted);
 
 #endif

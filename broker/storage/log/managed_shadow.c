@@ -61,15 +61,15 @@ static const struct broker_ledger_span *span_last(const struct broker_ledger_lis
     return list->count ? broker_ledger_list_at(list, list->count - 1) : NULL;
 }
 
-// Makes the last ledger longer. A shorter length is an older one.
+// Grows the last ledger to `entries`. A smaller count is outdated, and ignored.
 static void last_grow(struct broker_ledger_list *list, int64_t ledger, int64_t entries) {
     const struct broker_ledger_span *last = span_last(list);
     if (last && last->ledger == ledger && entries > (int64_t)last->entries)
         broker_ledger_list_grow(list, (uint64_t)entries - last->entries);
 }
 
-// The source's broker has confirmed an entry at this position. If that is behind the recorded end
-// of the ledger before the last one, the last one is a mirror (managed_mirror.c).
+// Called when the source's broker has confirmed an entry at this position. If that is past the
+// recorded end of the second to last ledger, the last one is a mirror (managed_mirror.c).
 void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position) {
     struct broker_ledger_list *list = &ledger->ledger_list;
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
@@ -122,7 +122,8 @@ static void on_last_opened(struct ledger_open *open, rt_err err) {
     opening_end(self, err == RT_ENOTFOUND ? RT_OK : err);
 }
 
-// The record has the number of entries only of ledgers that are closed.
+// Opens the last ledger to learn its length, since the record has the entry count only of closed
+// ledgers.
 static void opening_go_on(struct managed_shadow *self) {
     const struct managed_ledger *ledger = self->owner;
     const struct broker_ledger_span *last = span_last(&ledger->ledger_list);
@@ -199,7 +200,8 @@ static void retry_fire(struct rt_timer *timer) {
     source_read(rt_container_of(timer, struct managed_shadow, retry));
 }
 
-// Leaves `path` empty if this is not the name of a persistent topic.
+// Fills `path` with the record path of the source topic. Leaves it empty if `source` is not the
+// name of a persistent topic.
 static void path_fill(struct rt_bytes source, struct rt_buf *path) {
     struct rt_buf full = {0};
     struct broker_name name;

@@ -14,7 +14,7 @@ struct managed_stats {
     int32_t version;     // of the topic's record, as this broker last wrote it
 };
 void managed_ledger_stats(const struct managed_ledger *ledger, struct managed_stats *stats);
-// How long adds have been pending while none has ended. 0: none is pending.
+// Returns how long appends have been pending without any of them ending; 0 if none is pending.
 uint64_t managed_ledger_stalled_ns(const struct managed_ledger *ledger);
 
 // Current size of the ledger at `index` in the list of managed_ledger_stored.

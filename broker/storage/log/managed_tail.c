@@ -6,24 +6,26 @@
 // An entry is copied if its slab is more than PINNED_RATIO_MAX times as large as the entry, unless
 // the entries of this topic fill whole slabs, as those of a busy producer do.
 enum { CAPACITY_FIRST = 2, PINNED_RATIO_MAX = 4, UNREAD_COUNT_MAX = 16 };
-// A topic without readers keeps larger entries than this only in the first part of the loop's
-// memory.
+// A topic without readers caches entries above UNREAD_SMALL_BYTES only while the loop's cache stays
+// within 1/UNREAD_SHARE of its limit.
 enum { UNREAD_SMALL_BYTES = 4 << 10, UNREAD_SHARE = 16 };
-// A topic makes room only among its own entries, so idle topics have to give their share back.
+// A topic evicts only its own entries, so topics that are idle for this long free their cache.
 enum { IDLE_S = 60 };
 
 static struct managed_entry *entry_at(const struct managed_tail *tail, size_t index) {
     return &tail->entries[(tail->first + index) & (tail->capacity - 1)];
 }
 
-// A copy of an entry in the smallest slab would be no smaller.
+// Whether the entry is much smaller than its slab. Never true in the smallest slab, where a copy
+// would save nothing.
 static bool is_small(struct rt_slice payload) {
     return payload.slab && payload.slab->capacity > RT_SLAB_1K &&
            payload.slab->capacity / PINNED_RATIO_MAX > payload.size;
 }
 
-// Bytes counted towards the limit of the loop. An entry counts as its whole slab, which neighbours
-// in the cache count once: the first one when it comes, the last one when it goes.
+// Returns the bytes counted towards the loop's limit. An entry counts as its whole slab, but
+// neighbours that share a slab count it once: it is added with the first of them and subtracted
+// with the last.
 static size_t counted_bytes(struct rt_slice payload, const struct managed_entry *neighbour) {
     if (!payload.slab) return payload.size;
     return neighbour && neighbour->payload.slab == payload.slab ? 0 : payload.slab->capacity;

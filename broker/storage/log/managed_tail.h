@@ -4,9 +4,9 @@
 
 struct managed_ledger;
 
-// Empties this cache if it has got no entry since a call that is at least a minute ago, and frees
-// the entries of the read cache that were not used since the last call. Each trim calls this, so
-// the owner of a log has to only when it leaves a trim out.
+// Empties the tail cache if no entry was added since a call at least a minute ago, and frees the
+// entries of the read cache that were not used since the last call. Each trim calls this, so the
+// owner of a log needs to call it only when it skips a trim.
 void managed_caches_expire(struct managed_ledger *ledger);
 
 #endif

@@ -2,7 +2,8 @@
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/tick.h"
 
-// The caches are charged to the tenant, and idle topics must not keep its readers waiting.
+// Interval of the check of the caches. They are charged to the tenant, and those of idle topics
+// must not keep its readers waiting for memory.
 // Polled because a budget does not report that it has become tight.
 enum { CACHE_POLL_MS = 200 };
 // A cache that is a small part of the tenant's room has little to give back, and is not worth

@@ -29,7 +29,8 @@ struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger) {
     return tiers;
 }
 
-// Looks at the spans of only the last of these pages, since spans are unpacked on demand.
+// Returns the end of the consecutive offloaded pages from `page` on. Looks at the spans of only the
+// last one, since spans are unpacked on demand.
 static uint64_t offloaded_pages_end(const struct managed_ledger *ledger,
                                     const struct broker_page *page) {
     const struct broker_directory *directory = managed_ledger_directory(ledger);
@@ -63,7 +64,7 @@ uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t
     return ordinal;
 }
 
-// `passed` of `entries` lie in front of the entry.
+// Interpolates the time of an entry that has `passed` of the `entries` before it.
 static uint64_t time_between(uint64_t begin_ms, uint64_t end_ms, uint64_t passed,
                              uint64_t entries) {
     if (!begin_ms || begin_ms > end_ms || passed >= entries) return end_ms;

@@ -14,10 +14,10 @@ struct managed_tiers {
 };
 struct managed_tiers managed_ledger_tiers(const struct managed_ledger *ledger);
 
-// Whether a read of the entry goes to tiered storage first. Statistics and regular checks do
-// without such entries.
+// Whether a read of the entry goes to tiered storage first. Statistics and periodic checks do not
+// read such entries.
 bool managed_ledger_reads_tiered(const struct managed_ledger *ledger, uint64_t ordinal);
-// Returns the first ordinal from this one on for which that is false.
+// Returns the first ordinal from this one on for which managed_ledger_reads_tiered is false.
 uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t ordinal);
 
 // Estimates when an entry of a closed ledger was published, from the times in the topic's record.
@@ -25,7 +25,7 @@ uint64_t managed_ledger_next_local(const struct managed_ledger *ledger, uint64_t
 uint64_t managed_ledger_time_estimate(const struct managed_ledger *ledger, uint64_t ordinal);
 
 // Returns the end of the ledgers that were closed at least `ms` ago, or that are followed by at
-// least `bytes`; 0: there are none. A negative limit is none.
+// least `bytes`; 0: there are none. A negative value means no limit.
 uint64_t managed_ledger_end_beyond(const struct managed_ledger *ledger, int64_t ms, int64_t bytes);
 
 #endif

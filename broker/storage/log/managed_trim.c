@@ -46,7 +46,8 @@ static size_t trim_count(const struct managed_op *op, const struct managed_ledge
     return count;
 }
 
-// Only the page in which the trimming ends has to be read. Returns whether the draft has changed.
+// Trims the ledgers in pages, reading only the page in which the trim ends. Returns whether the
+// draft has changed.
 static bool pages_trim(const struct managed_op *op, struct managed_draft *draft) {
     const struct managed_ledger *ledger = draft->owner;
     struct broker_directory *directory = &ledger->work->directory;

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 // Whether a retention of `ms` and `bytes` keeps a ledger that was closed `age_ms` ago and has
-// `left` bytes after it. A negative limit is none.
+// `left` bytes after it. A negative value means no limit.
 bool managed_retention_keeps(int64_t ms, int64_t bytes, int64_t age_ms, int64_t left);
 
 #endif

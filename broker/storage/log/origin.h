@@ -27,15 +27,16 @@ struct managed_origin {
     int32_t version;
 };
 
-// The identity of a store is the creation of its root of topics, and whether the ledgers' metadata
-// are on other servers.
+// A store is identified by the creation time and zxid of its root of topics, and by whether the
+// ledgers' metadata are on other servers.
 enum { MANAGED_STORE_ID_SIZE = 48 };
 void managed_store_id_print(char id[MANAGED_STORE_ID_SIZE], int64_t made_ms, int64_t made_zxid,
                             bool has_remote_ledgers);
 
 const char *managed_ledger_path(const struct managed_ledger *ledger);  // of its record
 
-// ledger_create with this custom metadata and the origin. A recipe without a store gives no origin.
+// Calls ledger_create with this custom metadata and the origin. If the recipe has no store, no
+// origin is recorded.
 void managed_origin_create(struct ledger_client *client, struct ledger_open *open,
                            struct ledger_recipe recipe, const struct proto_ledger_custom *custom,
                            size_t custom_count, struct managed_origin origin,

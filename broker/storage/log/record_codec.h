@@ -9,7 +9,7 @@
 
 #include "proto/pulsar/managed_ledger.h"
 
-// Of a compressed record. Limits the memory that a damaged one can claim.
+// The largest decompressed size of a record. Limits the memory that a damaged one can claim.
 enum { BROKER_RECORD_PLAIN_MAX = 64 << 20 };
 
 struct broker_record_codec {
@@ -18,7 +18,7 @@ struct broker_record_codec {
 };
 
 // Decompresses a stored record. `record` points to `stored` itself or into the arena; `found` is
-// the codec that was used. RT_ECORRUPT.
+// the codec that was used. Fails with RT_ECORRUPT.
 rt_err broker_record_decompress(struct rt_bytes stored, struct rt_arena *arena,
                                 struct rt_bytes *record, enum proto_ml_compression *found);
 // Compresses a record in place. `found` is the codec of the stored record that it replaces.

@@ -12,10 +12,12 @@
 
 enum { MANAGED_RECORD_LARGE_PERCENT = 50, MANAGED_RECORD_FULL_PERCENT = 90 };
 
-// How much of the limit the record has used at the last change, or would have.
+// Returns the percentage of the size limit that the record used at the last change, or would have
+// used.
 unsigned managed_ledger_record_percent(const struct managed_ledger *ledger);
 
-// INTERNAL: replaces the content of `stored`. RT_ETOOBIG: the draft must not be written.
+// INTERNAL: encodes the draft, replacing the content of `stored`. Fails with RT_ETOOBIG if the
+// draft is too large to be written.
 rt_err managed_draft_encode(const struct managed_draft *draft, struct rt_buf *stored);
 
 #endif

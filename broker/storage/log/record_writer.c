@@ -44,7 +44,8 @@ static rt_err batch_append(struct managed_record_writer *self, struct batch *bat
     return err;
 }
 
-// If the ledger has too much to do, the records stay and are sent later, unless `is_last`.
+// Appends the waiting records as one entry. If the ledger is busy, they stay and are sent later,
+// unless `is_last`.
 static void flush(struct managed_record_writer *self, bool is_last) {
     struct batch *batch = RT_NEW(struct batch);
     batch->count = self->count;

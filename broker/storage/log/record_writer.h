@@ -10,8 +10,8 @@
 
 enum { MANAGED_BATCH_MAGIC = 0x0e01, MANAGED_BATCH_VERSION = 1, MANAGED_BATCH_HEAD = 4 };
 
-// When several records are stored together. An entry is complete after `delay_ms`, or before that
-// with so many records or bytes.
+// Settings for storing several records in one entry. An entry is complete after `delay_ms`, or
+// earlier when it reaches `records_max` or `bytes_max`.
 struct managed_batching {
     bool is_on;
     int64_t records_max, bytes_max;
@@ -39,10 +39,11 @@ struct managed_record_writer {
     struct rt_timer timer;
 };
 
-// The caller sets `ledger` when it is open.
+// The caller sets the writer's `ledger` once that ledger is open.
 void managed_record_writer_init(struct managed_record_writer *self, struct rt_loop *loop,
                                 const struct managed_batching *batching);
-// Holds the payload. Returns an error if the record cannot be taken now; `done` is not called then.
+// Queues a record, and keeps a reference to the payload. Returns an error if the record cannot be
+// accepted now; `done` is not called then.
 rt_err managed_record_append(struct managed_record_writer *self, struct managed_record *record,
                              struct rt_slice payload,
                              void (*done)(struct managed_record *record, rt_err err));

@@ -17,7 +17,7 @@ struct managed_context;
 struct managed_source_kind;
 struct offload_settings;  // broker/storage/offload/settings.h
 
-// A ledger that is open for reading. Each row embeds it in its own state.
+// A ledger that is open for reading. Each kind of source embeds it in its own state.
 struct managed_source {
     const struct managed_source_kind *kind;
     // Set by `read` and `read_ahead`, cleared by their caller: a reader nears the end, and will
@@ -28,7 +28,7 @@ struct managed_source {
 // What is known about consecutive entries of a ledger without reading them.
 struct managed_outline {
     uint64_t before, behind;  // number of entries on each side of the one that was asked for
-    // Their publish times lie in this range. 0 to UINT64_MAX: one has no time.
+    // The entries' publish times lie in this range. It is 0 to UINT64_MAX if an entry has no time.
     uint64_t earliest_ms, latest_ms;
     int64_t offsets;  // how many offsets they take (broker/parts/offsets); -1: not known
     // From the stamps of the first and the last entry. `offset` is -1 if they have no stamps.
@@ -62,12 +62,12 @@ struct managed_source_erase {
 struct managed_source_kind {
     // The driver's name in the offload context of a ledger, such as "aws-s3". NULL: the bookies.
     const char *driver;
-    // RT_ENOTFOUND: the ledger does not exist here, for certain.
+    // Opens a ledger. Fails with RT_ENOTFOUND only if the ledger certainly does not exist here.
     void (*open)(struct managed_source_open *open);
     // Like ledger_read. The entries are released with ledger_read_fini.
     void (*read)(struct managed_source *source, struct ledger_read *read,
                  ledger_read_done_fn *done);
-    // The same for the last entry of a ledger, to find out whether it can be read; may return none.
+    // Like `read`, but checks whether the last entry of a ledger can be read; may return no entry.
     // NULL: use `read`.
     void (*check)(struct managed_source *source, struct ledger_read *read,
                   ledger_read_done_fn *done);
@@ -78,9 +78,11 @@ struct managed_source_kind {
     // the read ends with them.
     void (*search)(struct managed_source *source, struct ledger_read *read,
                    ledger_read_done_fn *done);
-    // Begins to fetch this many bytes from the start of the ledger. NULL: it does not pay.
+    // Begins to fetch this many bytes from the start of the ledger. NULL: read-ahead is of no use
+    // for this source.
     void (*read_ahead)(struct managed_source *source, size_t bytes);
-    // The same from an entry on, for one read that comes soon. Only with `read_ahead`.
+    // Like `read_ahead`, but from `entry` on, for one read that comes soon. Set only with
+    // `read_ahead`.
     void (*expect)(struct managed_source *source, int64_t entry, size_t bytes);
     // Whether RT_ENOTFOUND from `read` means that the entry will never exist. NULL: always.
     bool (*is_closed)(const struct managed_source *source);
@@ -89,26 +91,28 @@ struct managed_source_kind {
     // They complete as usual, perhaps with RT_ECANCELED. NULL: they end by themselves in time.
     void (*cancel_open)(struct managed_source_open *open);
     void (*cancel_reads)(struct managed_source *source);
-    // Deletes the ledger, also after an offload that was not completed. RT_ENOTFOUND: it is gone.
+    // Deletes the ledger, even after an incomplete offload. Fails with RT_ENOTFOUND if it is
+    // already gone.
     void (*erase)(struct managed_source_erase *erase);
-    // Takes over a deletion that has failed, and tries again after the topic is closed, too.
-    // `erase` is not needed after the call. NULL: such ledgers stay. A topic that closes does not
-    // wait for the deletions of a row that has this, so the row keeps the context alive for them.
+    // Takes over a failed deletion and retries it, even after the topic is closed. `erase` is not
+    // needed after the call. NULL: such ledgers stay. A closing topic does not wait for the
+    // deletions of a source kind that has this function, so that kind keeps the context alive for
+    // them.
     void (*erase_later)(const struct managed_source_erase *erase);
 };
 
 extern const struct managed_source_kind managed_bookies;
 extern const struct managed_source_kind *const managed_sources[];  // ends with NULL
 
-// Makes a source of a ledger that is already open, and takes it over.
+// Wraps a ledger that is already open in a source, which takes ownership of it.
 struct managed_source *managed_bookies_source(struct ledger *ledger);
 
 // Copies what sources need to find a ledger, because its record may change.
 struct proto_ml_ledger managed_source_copy(struct rt_arena *arena,
                                            const struct proto_ml_ledger *from);
 
-// Returns the row of tiered storage that has a copy of the ledger, or NULL: it was not offloaded,
-// or its driver has no row.
+// Returns the kind of source for the ledger's copy in tiered storage, or NULL if the ledger was not
+// offloaded or no kind has its driver.
 const struct managed_source_kind *managed_source_tiered(const struct managed_context *context,
                                                         const struct proto_ml_ledger *ledger);
 // Returns where to read the ledger from: first from tiered storage if the copy is complete, then

@@ -42,8 +42,8 @@ bool managed_ledger_is_tied(const struct managed_ledger *ledger, uint64_t kept,
     return false;
 }
 
-// DROPPED LEDGERS: this owner has their ordinals, and the record has only ledgers before and behind
-// them.
+// DROPPED LEDGERS: this owner still has their ordinals, but the record lists only the ledgers
+// before and after them.
 
 static bool is_dropped(const struct managed_ledger *ledger, int64_t id) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);

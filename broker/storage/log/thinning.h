@@ -16,15 +16,16 @@ enum { MANAGED_UNTHINNED_LEDGERS = 2 };
 struct managed_thinning {
     struct managed_op op;  // private
     uint64_t last;         // No later entry is dropped.
-    // Whether no cursor needs an entry of the ledger. Is asked when the record is changed.
+    // Returns whether no cursor needs an entry of the ledger. Called when the record is changed.
     bool (*is_consumed)(struct managed_thinning *thinning, const struct broker_ledger_span *span);
 };
 // Drops the consumed ledgers that neither retention nor a tie keeps.
 void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning *thinning,
                          managed_op_done_fn *done);
 
-// The entries up to `last` may be needed to understand those from `first` on. Thinning drops none
-// of their ledgers behind a ledger that stays and has one of these entries. Ties are not stored.
+// Adds a tie: the entries up to `last` may be needed to understand those from `first` on. Once a
+// kept ledger has one of these entries, thinning drops none of their later ledgers. Ties are not
+// stored.
 void managed_ledger_tie(struct managed_ledger *ledger, uint64_t first, uint64_t last);
 // Whether a tie begins at or before the ordinal `kept`, and reaches this later ledger.
 bool managed_ledger_is_tied(const struct managed_ledger *ledger, uint64_t kept,
@@ -37,8 +38,8 @@ bool managed_ledger_has_dropped(const struct managed_ledger *ledger, uint64_t or
 // Returns the ordinal of an entry, or 0 if the log has never had it or has dropped it.
 uint64_t managed_ledger_kept_ordinal(const struct managed_ledger *ledger,
                                      struct proto_ml_position position);
-// Returns the ordinal of the last entry that has a dropped ledger behind it, also if a former owner
-// has dropped that; 0: the log has no gap.
+// Returns the ordinal of the last entry that is followed by a dropped ledger, even one that a
+// former owner has dropped; 0 if the log has no gap.
 uint64_t managed_ledger_last_before_gap(const struct managed_ledger *ledger);
 // Whether a reader that begins at this ordinal gets entries from before a gap.
 static inline bool managed_ledger_has_gap_from(const struct managed_ledger *ledger,

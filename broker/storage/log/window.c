@@ -3,13 +3,16 @@
 #include <assert.h>
 
 enum { LIMIT_MIN = 256 << 10, LIMIT_MAX = 64 << 20, WAITS_PER_MILLION = 30000 };
-// A request that just misses a sync waits for two, so twice the shortest round trip is no queue.
+// Queueing delay that is tolerated beyond twice the shortest round trip. Twice is normal, since a
+// request that just misses a sync waits for two.
 static const uint64_t queue_ns = 2 * RT_NS_PER_MS;
-// The shortest round trip can only be measured with a small window, and disks and networks change.
+// How often the shortest round trip is measured again, since disks and networks change. It can be
+// measured only with a small window.
 static const uint64_t probe_every_ns = 5 * RT_NS_PER_S;
-// Requests to a bookie that hangs must not stop the tenant's other topics.
+// Requests count as overdue after this time, so that a hung bookie does not stop the tenant's other
+// topics.
 static const uint64_t overdue_ns = 100 * RT_NS_PER_MS;
-// A longer delay is the bookie's, not the request's.
+// The longest pause. A longer delay is caused by the bookie, not by the request.
 static const uint64_t pause_max_ns = 50 * RT_NS_PER_MS;
 
 static uint64_t now_of(const struct managed_window *window) {
@@ -75,8 +78,8 @@ static struct managed_window_user *first_of(const struct rt_list *users) {
     return rt_container_of(users->next, struct managed_window_user, link);
 }
 
-// Paused users have waited longest, so they go first. One of them ignores the next pause, or a
-// series of pauses could starve them.
+// Resumes the paused users first, since they have waited longest. One of them ignores the next
+// pause, so that a series of pauses cannot starve them.
 static void pause_end(struct managed_window *window) {
     if (rt_list_is_empty(&window->paused)) return;
     first_of(&window->paused)->next_bytes = 0;
@@ -115,7 +118,7 @@ static void users_resume(struct rt_timer *timer) {
     timer_update(window);
 }
 
-// Few simulations have two busy tenants.
+// In simulations, makes a user wait at random, since few simulations have two busy tenants.
 static bool waits_by_chance(const struct managed_window *window) {
     return window->bytes && rt_machine_chance(rt_loop_machine(window->timer.loop), "managed.window",
                                               WAITS_PER_MILLION);

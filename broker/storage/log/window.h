@@ -25,7 +25,7 @@ struct managed_window {  // private
     size_t round_bytes, round_left;
 };
 
-// A log. Zeroed, it has no window and never waits.
+// A log that uses a window. If zeroed, it has no window and never waits.
 struct managed_window_user {
     struct managed_window *window;
     void (*resume)(struct managed_window_user *user);

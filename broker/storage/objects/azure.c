@@ -49,7 +49,8 @@ static void request_sign(struct web_try *try, const struct parameter *parameters
     const char *path = strchr(strstr(fetch->url, "://") + 3, '/');
     rt_buf_print(&text, "%s\n\n\n", fetch->method);
     if (fetch->body.size > 0) rt_buf_print(&text, "%zu", fetch->body.size);
-    // Digest, type, date, three conditions with that of an upload's end in between, and range.
+    // The fields: digest, content type, date, four conditions, and range. The only condition used
+    // is If-None-Match, when an upload is canceled.
     bool is_new = try->request->verb == OBJECT_UPLOAD_CANCEL && try->step == 0;
     rt_buf_print(&text, "\n%s\n%s\n\n\n\n%s\n\n\n", digest_text ? digest_text : "",
                  fetch->method[0] == 'P' ? "application/octet-stream" : "", is_new ? "*" : "");
@@ -129,7 +130,8 @@ static void upload_id_make(struct object_request *request) {
     rt_buf_fini(&id);
 }
 
-// Blocks cannot be deleted. An empty blob replaces them, unless the blob exists, and is deleted.
+// Cancels an upload. Blocks cannot be deleted, so an empty blob replaces them, unless the blob
+// exists, and that empty blob is then deleted.
 static void cancel_write(struct web_try *try) {
     const struct object_request *request = try->request;
     if (try->step == 0) {
@@ -244,8 +246,8 @@ static void leaf_read(struct object_answer *answer, const struct xml_leaf *leaf)
     if (xml_is(leaf->name, "AccessTier")) entry->is_archived = text_equal(leaf->text, "Archive");
 }
 
-// Blobs without a list of blocks have no size. An empty blob is listed with them, which does no
-// harm: to cancel its upload changes nothing.
+// Keeps the blobs of size 0: those without a committed block list have no size. Empty blobs are
+// kept too, which is harmless: canceling their upload changes nothing.
 static void uploads_keep(struct object_answer *answer) {
     size_t count = 0;
     for (size_t i = 0; i < answer->entry_count; i++) {

@@ -112,7 +112,7 @@ static void source_next(struct credentials *credentials) {
 }
 
 void credentials_found(struct credentials *credentials, rt_err err) {
-    // The next source would have another identity than the profile asks for.
+    // Does not try the next source, which would give another identity than the profile asks for.
     if (err == RT_ENOTFOUND && credentials->profile)
         err = rt_why_set(&credentials->why, RT_EACCESS, "its source has no credentials");
     if (err == RT_ENOTFOUND) {

@@ -34,7 +34,7 @@ struct credential_settings {
 struct credentials *credentials_new(struct rt_loop *loop,
                                     const struct credential_source *const *sources,
                                     const struct credential_settings *settings);
-// No one waits, or the waiting ones were told.
+// No request may be waiting, unless it was already notified.
 void credentials_free(struct credentials *credentials);
 
 // `ready` runs in this call if valid credentials are known, else later. Only one request waits
@@ -45,10 +45,11 @@ struct credentials_wait {
     struct rt_list link;
 };
 void credentials_get(struct credentials *credentials, struct credentials_wait *wait);
-// In `ready`: what was found, valid until the next turn.
+// Returns the credentials that were found. Call it in `ready`; the result is valid until the next
+// turn.
 const struct credential_keys *credentials_keys(const struct credentials *credentials);
-// The store refused these keys. Unless they were replaced since, the next request looks for others,
-// and gets the same if it finds none.
+// Reports that the store refused these keys. Unless they were replaced since, the next request
+// looks for new ones, and reuses these if it finds none.
 void credentials_doubt(struct credentials *credentials, const struct credential_keys *refused);
 
 // SOURCES: NULL-terminated lists, in the order of the AWS libraries and of Pulsar.

@@ -43,7 +43,8 @@ static void account_answered(struct credentials *credentials, rt_err err) {
     credentials_found(credentials, err);
 }
 
-// Appends a JSON web token that asks for access. RT_EINVAL: the file holds no private key.
+// Appends a JSON web token that requests access. Fails with RT_EINVAL if the file holds no private
+// key.
 static rt_err assertion_add(struct credentials *credentials, const json_t *account,
                             struct rt_buf *out) {
     const char *email = json_string_value(json_object_get(account, "client_email"));
@@ -116,8 +117,8 @@ static void look_account(struct credentials *credentials) {
     }
 }
 
-// THE METADATA SERVICE. Elsewhere its name is unknown, so a failure means that there is none,
-// unless the service itself asks for a later retry.
+// THE METADATA SERVICE. Its host name is unknown outside instances and pods, so a failure means
+// that there is no service, unless the service itself asks for a retry.
 
 static void instance_answered(struct credentials *credentials, rt_err err) {
     if (!err) {

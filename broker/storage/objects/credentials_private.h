@@ -44,8 +44,8 @@ struct credentials {
     void (*file_read)(struct credentials *credentials, rt_err err);
 };
 
-// Ends the look of a source: RT_OK with `found` set, RT_ENOTFOUND if the source is not in use here,
-// else an error, with `why` set, that ends the search.
+// Ends the lookup in one source: with RT_OK if `found` is set, RT_ENOTFOUND if the source is not in
+// use here, or else an error, with `why` set, that ends the search.
 void credentials_found(struct credentials *credentials, rt_err err);
 
 const char *credentials_environment(const struct credentials *credentials, const char *name);

@@ -44,8 +44,8 @@ static void source_use(struct credentials *credentials, const char *name) {
     }
 }
 
-// Follows source_profile up to a profile that has a source of its own. Keys win over a role in all
-// profiles but the first, so a profile may be its own source.
+// Follows source_profile up to a profile that has its own credentials. Keys take precedence over a
+// role in all profiles but the first, so a profile may name itself as its source.
 static void roles_follow(struct credentials *credentials, struct profile profile) {
     do {
         const struct credential_role role = {profile.role, profile.role_session,

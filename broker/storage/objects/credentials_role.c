@@ -27,7 +27,7 @@ static void header_add(struct credentials *credentials, const char *name, const 
         rt_arena_print(&credentials->arena, "%s: %s", name, value);
 }
 
-// Ends the look with the keys that an answer had.
+// Ends the lookup with the keys from a response, or with RT_EACCESS if they are incomplete.
 static void found_check(struct credentials *credentials, const char *from) {
     const struct credential_keys *found = &credentials->found;
     rt_err err = RT_OK;
@@ -269,8 +269,9 @@ static void role_answered(struct credentials *credentials, rt_err err) {
     }
 }
 
-// Old services and proxies such as kube2iam know no tokens (IMDSv1). The answer with a token does
-// not reach a container if the instance limits its hops to one.
+// Goes on without a token (IMDSv1) if none is to be had: old services and proxies such as kube2iam
+// have no tokens, and the token response does not reach a container if the instance's hop limit is
+// one.
 static void token_answered(struct credentials *credentials, rt_err err) {
     int status = credentials->fetch.status;
     bool has_no_tokens = status == 403 || status == 404 || status == 405 || err == RT_ETIMEDOUT;

@@ -69,8 +69,8 @@ static rt_err interrupted(struct folder_job *job) {
                       "the share was not mounted for a moment, or has changed meanwhile");
 }
 
-// Whether the marked folder has the file at a path of this job. The share may come and go between
-// two calls, so one call looks at both the file and the mark.
+// Finds out whether the marked folder has the file at `path`. The share may be mounted or unmounted
+// between two calls, so a single call checks both the file and the mark.
 static rt_err file_look(struct folder_job *job, const char *path, bool *exists) {
     char text[MARK_MAX + 1] = {0};
     struct rt_dir_look look = {.dir = job->folder,
@@ -93,7 +93,7 @@ static rt_err mark_check(struct folder_job *job) {
     return file_look(job, path_of(job, MARK), &exists);
 }
 
-// Brokers that do this at the same time write the same line.
+// Adds the id to the mark. Brokers that do this at the same time write the same line.
 static rt_err mark_extend(struct folder_job *job, struct rt_file *file) {
     size_t size;
     bool has_id;
@@ -126,8 +126,8 @@ static rt_err mark_make(struct folder_job *job) {
     return job->is_marked || job->mark.id ? mark_check(job) : mark_write(job, true);
 }
 
-// Takes the result of a call on the path. RT_ENOTFOUND stays only if the marked folder lacks the
-// file: the call itself may have met the mount point.
+// Checks the result of a file operation on `path`. RT_ENOTFOUND is passed on only if the marked
+// folder lacks the file, since the operation may have seen the bare mount point.
 static rt_err missing(struct folder_job *job, const char *path, rt_err err) {
     bool exists;
     if (err != RT_ENOTFOUND) return err;
@@ -137,7 +137,8 @@ static rt_err missing(struct folder_job *job, const char *path, rt_err err) {
     return rt_why_set(&job->request->why, RT_ENOTFOUND, "there is no such object");
 }
 
-// A file that was written may lie below the share.
+// Checks that a written file is in the marked folder: it may have gone to the bare mount point
+// under the share.
 static rt_err written_check(struct folder_job *job, const char *path) {
     bool exists;
     rt_err err = file_look(job, path, &exists);
@@ -237,7 +238,7 @@ static rt_err upload_cancel_run(struct folder_job *job) {
     return rest ? rest : err;
 }
 
-// An object that stays keeps its metadata.
+// Removes an object, then its metadata. If the object cannot be removed, its metadata stays too.
 static rt_err remove_run(struct folder_job *job) {
     rt_err err = file_remove(job, path_of(job, job->request->key));
     if (err && err != RT_ENOTFOUND) return err;
@@ -303,7 +304,8 @@ static rt_err read_run(struct folder_job *job) {
     if (err) return err;
     char *text;
     err = metadata_text(job, job->request->key, &text);
-    // Not a file of this store. A folder of Pulsar has only such files, and no mark.
+    // An object without a metadata file was not written by this store. A folder of Pulsar has only
+    // such objects, and no mark.
     bool is_foreign = !job->mark.id && !job->is_marked && job->request->verb == OBJECT_LOOK;
     if (err == RT_ENOTFOUND || (err == RT_EUNREACHABLE && is_foreign)) return RT_OK;
     if (!err) fields_parse(&job->request->answer, text);

@@ -6,7 +6,8 @@
 #include "broker/storage/objects/control.h"
 #include "broker/storage/objects/store.h"
 
-// One try of a request. Runs on a thread that may hang for ever, so it touches nothing else.
+// One attempt of a request. Runs on a thread that may hang forever, so it touches nothing outside
+// this struct.
 struct folder_job {
     // Only its operands, its answer and its `why` are used.
     struct object_request *request;

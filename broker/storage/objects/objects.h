@@ -41,8 +41,8 @@ struct object_store_settings {
 // Checks the settings; no request is sent yet.
 rt_err object_store_open(struct rt_loop *loop, const struct object_store_settings *settings,
                          struct object_store **store, struct rt_why *why);
-// Operations in flight complete first, those that wait for the store with RT_ECANCELED. All puts
-// must have ended or be ending. `closed` is posted last.
+// Closes the store. Operations in flight complete first, those that wait for the store with
+// RT_ECANCELED. All puts must have ended or be ending. `closed` is posted last.
 void object_store_close(struct object_store *store, struct rt_task *closed);
 
 // User metadata of an object. Names are compared without case.
@@ -69,7 +69,7 @@ struct object_put {
 void object_put_begin(struct object_store *store, struct object_put *put);
 // Adds bytes; array and bytes are borrowed until done, when the next piece may come.
 void object_put_write(struct object_put *put, const struct rt_bytes *pieces, size_t count);
-// After an error the object may exist nevertheless (the answer was lost): delete it.
+// Finishes the object. After an error it may exist anyway, if the response was lost, so delete it.
 void object_put_end(struct object_put *put);
 void object_put_abort(struct object_put *put);  // removes what was uploaded; errors are harmless
 
@@ -88,7 +88,7 @@ struct object_get {
     struct object_request *request;  // private
 };
 void object_get(struct object_store *store, struct object_get *get);
-// The value, or NULL. Only in `done`.
+// Returns the value of a metadata field, or NULL. Call it only in `done`.
 const char *object_get_field(const struct object_get *get, const char *name);
 
 // DELETE: at least one key. A missing object is a success. The first error ends the operation.

@@ -13,7 +13,7 @@ static char *trim(char *text) {
     return text;
 }
 
-// Behind other text, a comment begins after a blank.
+// Strips a comment from a line. After other text, a comment must be preceded by a blank.
 static char *without_comment(char *line) {
     for (char *at = line; *at; at++) {
         if ((*at != '#' && *at != ';') || (at > line && !strchr(BLANKS, at[-1]))) continue;

@@ -1,4 +1,4 @@
-// One request to a store, repeated while that can help.
+// Sends one request to a store, and retries it while a retry can help.
 #include <assert.h>
 #include <string.h>
 
@@ -110,8 +110,8 @@ void object_request_cancel(struct object_request *request) {
     }
 }
 
-// A single try of an upload's part or end can take longer than the timeout, and its failure would
-// cost the whole upload.
+// Whether the request has waited too long. The first attempt of an upload's part or end never has:
+// it alone can take longer than the timeout, and its failure would cost the whole upload.
 static bool is_timed_out(const struct object_request *request, uint64_t then_ns) {
     bool is_long = request->verb == OBJECT_UPLOAD_PART || request->verb == OBJECT_UPLOAD_FINISH;
     if (is_long && request->tries == 1) return false;

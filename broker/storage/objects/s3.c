@@ -84,7 +84,7 @@ static void write_write(struct web_try *try) {
     try->fetch.method = starts ? "POST" : "PUT";
     try->fetch.body = request->body;
     web_header(try, "Content-Type", "application/octet-stream");
-    // Google takes its own names from requests that are not signed as for Amazon.
+    // Google expects its own header prefix in requests that lack an Amazon-style signature.
     web_metadata_headers(try, try->keys.key_id ? "x-amz-meta-" : "x-goog-meta-");
 }
 
@@ -98,8 +98,8 @@ static void part_write(struct web_try *try) {
     web_header(try, "Content-Type", "application/octet-stream");
 }
 
-// The place to continue is a token for objects, and a key with an upload's id, after a line break,
-// for uploads.
+// Writes a list request. Its continuation is a token for objects; for uploads it is a key, a line
+// break and an upload id.
 static void list_write(struct web_try *try) {
     const struct object_request *request = try->request;
     const char *after = given(request->after), *prefix = given(request->key);
@@ -183,7 +183,7 @@ static const struct web_error errors[] = {
     {"InvalidObjectState", RT_EUNSUPPORTED, "the object is in an archive and must be restored"},
     {NULL, RT_OK, NULL}};
 
-// Another region than the configured one: the store names the right one, which is kept.
+// Switches to the region that the store has named, if it is not the configured one.
 static void region_learn(struct web_try *try, const char *region) {
     const struct web_store *web = try->web;
     if (!aws_region_is_valid(region)) return;
@@ -233,8 +233,8 @@ static rt_err part_read(struct web_try *try) {
     return tag.size ? RT_OK : incomplete(try);
 }
 
-// The store may begin its answer before it is sure, so that status 200 can carry an error. The
-// bytes of an object are not in the document.
+// Whether the response is an error. The store may begin a response before it knows the outcome, so
+// status 200 can carry an error. An object's own bytes are never parsed as the document.
 static bool is_error(struct web_try *try) {
     if (try->fetch.status / 100 != 2) return true;
     struct rt_arena arena = {0};
@@ -256,7 +256,8 @@ struct listing {
     bool is_cut, is_list;
 };
 
-// Amazon's classes, then Alibaba's. Amazon's GLACIER_IR and Google's ARCHIVE can be read at once.
+// Whether objects of this storage class cannot be read at once: Amazon's classes, then Alibaba's.
+// Amazon's GLACIER_IR and Google's ARCHIVE can be.
 static bool is_archive(const char *name) {
     static const char *const classes[] = {"GLACIER", "DEEP_ARCHIVE", "Archive", "ColdArchive",
                                           "DeepColdArchive"};
@@ -365,7 +366,8 @@ static rt_err aws_open(struct object_store *store, const struct object_store_set
             return rt_why_set(why, RT_EINVAL, "'%s' is not the name of a region", region);
         snprintf(host, sizeof(host), "https://s3.%s.%s", region, aws_region_domain(region));
         endpoint = host;
-        // Amazon's certificates do not cover names with dots.
+        // A bucket name with dots stays out of the host name, since Amazon's certificates do not
+        // cover it.
         in_host = settings->bucket && text_fits_host(settings->bucket, "");
     }
     const struct web_options options = {.dialect = &dialect,

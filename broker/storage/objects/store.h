@@ -104,7 +104,7 @@ struct object_store {
 void object_request_start(struct object_request *request);
 void object_request_cancel(struct object_request *request);  // done is called nevertheless
 void object_request_fini(struct object_request *request);    // frees the answer
-// For drivers. `why` of the request is set when err is.
+// Called by a driver with the result of an attempt. If `err` is set, so is the request's `why`.
 void object_request_answered(struct object_request *request, rt_err err);
 
 // Whether the text can be the key of an object: no empty segment and none that begins with a dot,

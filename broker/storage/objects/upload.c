@@ -40,7 +40,7 @@ struct object_upload {
 static void upload_advance(struct object_upload *upload);
 
 static size_t part_bytes_choose(const struct object_store *store, uint64_t size) {
-    // A tenth is left for a size that was only estimated.
+    // Keeps a tenth of the part count in reserve, in case the size was only estimated.
     uint64_t needed = size / (OBJECT_PART_COUNT_MAX / 10 * 9) + 1;
     if (needed <= store->part_bytes) return store->part_bytes;
     return (size_t)((needed + (1 << 20) - 1) >> 20 << 20);
@@ -195,7 +195,7 @@ static size_t memory_expected(const struct object_upload *upload) {
     return size < upload->part_bytes ? (size_t)size : upload->part_bytes;
 }
 
-// Copies as much as has room. Returns whether all was taken.
+// Copies as many bytes as the free parts can hold. Returns whether all were taken.
 static bool pieces_take(struct object_upload *upload) {
     while (upload->piece_count > 0) {
         if (!upload->filling) upload->filling = part_find_free(upload);
@@ -238,7 +238,8 @@ static void upload_canceled(struct object_request *request, rt_err err) {
     step_end(upload, err);
 }
 
-// The answer to an earlier try may have been lost: then the upload is gone and the object is there.
+// Checks the object's size after a retried finish found no upload. If the response to an earlier
+// attempt was lost, the upload is gone and the object exists.
 static void object_looked_at(struct object_request *request, rt_err err) {
     struct object_upload *upload = request->owner;
     if (!err && request->answer.object_size != upload->size) {

@@ -11,7 +11,8 @@
 
 enum {
     SENDS_MAX = 6,
-    // A try ends even if bytes keep trickling: after this time and that of its size at this rate.
+    // An attempt times out even if bytes keep trickling: after TRY_TIMEOUT_MS plus the time that
+    // its size takes at BYTES_PER_MS_MIN.
     TRY_TIMEOUT_MS = 5 * 60 * 1000,
     BYTES_PER_MS_MIN = 16,
     // Joining the parts of an upload can take minutes, and some stores are silent meanwhile.
@@ -21,8 +22,8 @@ enum {
 
 // OPENING
 
-// Bucket and region may come from a tenant's policy, and must not lead a request, which has the
-// broker's credentials, to another host.
+// Validates bucket and region. They may come from a tenant's policy, and must not redirect a
+// request, which has the broker's credentials, to another host.
 static rt_err place_check(const struct web_options *options, const char *bucket,
                           struct rt_why *why) {
     const char *endpoint = options->endpoint, *host = strstr(endpoint, "://");
@@ -38,7 +39,7 @@ static rt_err place_check(const struct web_options *options, const char *bucket,
     return RT_OK;
 }
 
-// The bucket is in front of the host, or behind it as a part of the path.
+// The bucket goes either before the host name, or after it as a part of the path.
 void web_move(struct object_store *store, const char *endpoint, const char *region) {
     struct web_store *web = store->state;
     char *base = rt_strdup(endpoint), *region_copy = region ? rt_strdup(region) : NULL;
@@ -125,8 +126,8 @@ static void fetch_send(struct web_try *try) {
     }
 }
 
-// Temporary credentials can end before their time, or by another clock. Returns whether the request
-// is worth sending with new ones.
+// Marks the credentials as refused, and returns whether to retry with new ones. Temporary
+// credentials can expire early, or by another clock.
 static bool credentials_refuse(struct web_try *try) {
     credentials_doubt(try->web->credentials, &try->keys);
     bool is_expired = try->fetch.status == 401 || strstr(try->code, "Token") ||
@@ -189,7 +190,8 @@ static void on_digest(struct rt_work *work) {
     }
 }
 
-// The digest of a part would keep the loop from its producers for tens of milliseconds.
+// Computes digests on a worker, since that of a part would keep the loop from its producers for
+// tens of milliseconds.
 void web_send(struct object_request *request) {
     struct web_try *try = RT_NEW(struct web_try);
     try->request = request;
@@ -237,7 +239,8 @@ void web_metadata_headers(struct web_try *try, const char *prefix) {
     }
 }
 
-// Google's store has names of its own for the same metadata, which depend on the credentials.
+// Returns the name of a metadata header without its prefix, or NULL for another header. Google's
+// store uses one of two prefixes, depending on the credentials.
 static const char *metadata_name(const char *line) {
     static const char *const prefixes[] = {"x-amz-meta-", "x-goog-meta-", "x-ms-meta-"};
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
@@ -342,7 +345,8 @@ rt_err web_page_check(struct web_try *try, const struct xml_reader *reader, bool
 
 static rt_err err_of_status(int status) {
     if (status == 507) return RT_ENOSPACE;
-    // An error behind status 200 arose after the request had been found valid.
+    // An error in a response with status 200 arose after the request was found valid, so it is
+    // retried.
     if (status == 408 || status == 429 || status / 100 == 5 || status / 100 == 2) return RT_EBUSY;
     if (status == 401 || status == 403) return RT_EACCESS;
     return RT_EINVAL;

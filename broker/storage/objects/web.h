@@ -39,8 +39,8 @@ struct web_try {
 };
 
 struct web_dialect {
-    // Sets method, url, headers and body of try->fetch. False: the request needs no server, and its
-    // answer is set.
+    // Sets method, url, headers and body of try->fetch. Returns false if the request needs no
+    // server; its answer is then set.
     bool (*write)(struct web_try *try);
     // Reads a whole answer. Sets the request's answer, or returns an error and sets its `why`. May
     // set *again to send the request once more, at once, after it has changed the store or the
@@ -55,8 +55,8 @@ struct web_options {
     bool bucket_in_host;            // the bucket is a part of the host's name, not of the path
     const struct credential_source *const *sources;
 };
-// Bucket and credentials come from the settings. RT_EINVAL: the endpoint is no URL with http or
-// https, or the bucket cannot have that name.
+// Opens an HTTP store with the bucket and credentials from the settings. Fails with RT_EINVAL if
+// the endpoint is not an http or https URL, or the bucket name is invalid.
 rt_err web_open(struct object_store *store, const struct object_store_settings *settings,
                 const struct web_options *options, struct rt_why *why);
 // Sends further requests to this endpoint, and signs them for this region.
@@ -67,14 +67,15 @@ void web_cancel(struct object_request *request);
 
 void web_header(struct web_try *try, const char *name, const char *value);
 const char *web_md5(struct rt_arena *arena, struct rt_bytes body);  // as Content-MD5 has it
-// Headers with the user metadata of the request, named PREFIX + name.
+// Adds headers with the user metadata of the request, named PREFIX + name.
 void web_metadata_headers(struct web_try *try, const char *prefix);
-// Reads them from an answer.
+// Reads the user metadata from the headers of a response.
 void web_metadata_read(struct web_try *try);
-// Reads the size of the object and the number of bytes read. RT_ECORRUPT: not what was asked for.
+// Reads the size of the object and the number of bytes read. Fails with RT_ECORRUPT if the response
+// is not what was requested.
 rt_err web_content_read(struct web_try *try);
 
-// What an error answer means, by its code. A list ends with a code NULL.
+// Maps the code of an error response to an error. A list ends with a NULL code.
 struct web_error {
     const char *code;
     rt_err err;
@@ -82,12 +83,12 @@ struct web_error {
 };
 // Sets `why` from try->code, try->message and the status.
 rt_err web_error_tell(struct web_try *try, const struct web_error *errors);
-// Adds an empty entry to the page of a list, which is as long as the store has made it.
+// Adds an empty entry to a listing's page, which grows to whatever length the store has sent.
 struct object_entry *web_entry_add(struct object_answer *answer);
-// Checks a page whose document the reader has finished. is_list: the document is no other one, such
-// as the page of a proxy, which must not pass for an empty list.
+// Checks a listing's page after the reader has finished its document. is_list: the document is a
+// listing, and not, say, a proxy's page, which must not pass for an empty list.
 rt_err web_page_check(struct web_try *try, const struct xml_reader *reader, bool is_list);
-// The body, without the mark of its byte order that some servers send first.
+// Returns the body without the byte order mark that some servers send first.
 struct rt_bytes web_document(const struct rt_fetch *fetch);
 
 #endif

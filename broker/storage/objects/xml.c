@@ -30,7 +30,8 @@ void xml_escape(struct rt_buf *out, const char *text) {
 
 // PARSING
 
-// Elements and attributes. The largest page, 5,000 blobs of Azure, has about 150,000.
+// The most elements and attributes in a document. The largest page, 5,000 blobs of Azure, has about
+// 150,000.
 enum { ITEMS_MAX = 500000 };
 
 struct parse {
@@ -85,7 +86,8 @@ static void on_end(void *context, const char *) {
     parse->tail = &leaf->next;
 }
 
-// An element or an attribute takes about 100 bytes of memory, and may have four bytes of text.
+// Whether the document has too many items. An element or an attribute takes about 100 bytes of
+// memory, but may need only four bytes of text.
 static bool is_too_large(struct rt_bytes text) {
     size_t items = 0;
     for (size_t i = 0; i + 1 < text.size; i++)

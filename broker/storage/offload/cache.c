@@ -4,7 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-// A store that hangs must leave requests for other stores, and memory for producers.
+// Limits per store, so that one that hangs leaves requests for other stores, and memory for
+// producers.
 enum { STORE_REQUESTS_MAX = OFFLOAD_REQUESTS_MAX / 2, STORE_BYTES_MAX = 16 << 20 };
 
 enum chunk_state { CHUNK_WAITING, CHUNK_LOADING, CHUNK_COMPLETE, CHUNK_FAILED };
@@ -44,7 +45,7 @@ static uint64_t chunk_end(const struct offload_chunk *chunk) {
     return chunk->offset + chunk->size;
 }
 
-// Returns the index of the first chunk that ends behind the offset, or their number.
+// Returns the index of the first chunk that ends after the offset, or the chunk count if none does.
 static size_t chunk_find(const struct offload_object *object, uint64_t offset) {
     size_t low = 0, high = object->chunk_count;
     while (low < high) {
@@ -57,7 +58,8 @@ static size_t chunk_find(const struct offload_object *object, uint64_t offset) {
     return low;
 }
 
-// Returns the chunk that has the offset. If that is NULL, `*size` is cut to the room for a new one.
+// Returns the chunk that has the offset. If there is none, returns NULL and cuts `*size` to what a
+// new chunk there can cover.
 static struct offload_chunk *chunk_at(const struct offload_object *object, uint64_t offset,
                                       size_t *size) {
     size_t at = chunk_find(object, offset);
@@ -293,7 +295,7 @@ bool offload_object_has(struct offload_object *object, uint64_t offset, size_t s
     return true;
 }
 
-// Adds the chunks that the range lacks, and returns how many it has.
+// Adds the chunks that the range lacks, and returns how many chunks cover it.
 static unsigned range_cover(const struct offload_range *range) {
     unsigned count = 0;
     for (uint64_t at = range->offset, end = at + range->size; at < end; count++) {

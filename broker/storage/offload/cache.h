@@ -45,7 +45,7 @@ struct offload_object {
 };
 // The caller has set the first five members; store and key outlive the object.
 void offload_object_open(struct offload_object *object);
-// No read is waiting or being completed, and no keeper holds a chunk. `closed` is called later,
+// No read may be waiting or completing, and no keeper may hold a chunk. `closed` is called later,
 // when no request is in flight.
 void offload_object_close(struct offload_object *object, struct rt_task *closed);
 
@@ -54,7 +54,7 @@ struct offload_range {
     struct offload_object *object;
     uint64_t offset;
     size_t size;
-    // The range is in memory, or could not be read. Called later.
+    // Called asynchronously when the range is in memory or could not be read.
     void (*done)(struct offload_range *range, rt_err err);
     struct rt_why why;
     struct rt_task task;  // private
@@ -80,12 +80,12 @@ struct offload_keeper {
     size_t bytes;
 };
 void offload_keeper_init(struct offload_keeper *keeper, struct offload_object *object);
-// Holds the chunk at `*offset`, unless another keeper does, and moves `*offset` behind it. If there
-// is none, one of at most `size` bytes is fetched. Returns false if the keeper's share is full.
-// `is_announced`: its read comes next, so it may take the last quarter of the cache, too.
+// Pins the chunk at `*offset`, unless another keeper has, and moves `*offset` past it. If there is
+// no chunk, one of at most `size` bytes is fetched. Returns false if the keeper's share is full.
+// `is_announced`: its read comes next, so it may use the last quarter of the cache, too.
 bool offload_keeper_extend(struct offload_keeper *keeper, uint64_t *offset, size_t size,
                            bool is_announced);
-// Leaves the chunks that end at or before the offset to the cache.
+// Unpins the chunks that end at or before the offset, and leaves them to the cache.
 void offload_keeper_release(struct offload_keeper *keeper, uint64_t offset);
 
 #endif

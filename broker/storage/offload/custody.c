@@ -32,7 +32,7 @@ const char *offload_custody_reason(const struct offload_storage *storage) {
     return offload_custody_explain(storage->custody->record, storage->custody->home);
 }
 
-// A store that does not answer never gives the proof, so this ends after a time, too.
+// Also ends after a timeout, since a store that does not respond never proves the cluster.
 bool offload_custody_is_watching(const struct offload_storage *storage) {
     const struct offload_custody *self = storage->custody;
     return self && !offload_custody_is_proven(self, self->record) &&
@@ -109,7 +109,8 @@ static bool knows_claims(const struct offload_custody *self) {
     return self->is_read && !self->lacks_store;
 }
 
-// Only a cluster with the same lineage leaves claims that this one reads.
+// Fails with RT_EBUSY if the original cluster may still be running. Only a cluster with the same
+// lineage leaves claims that this one reads.
 static rt_err adoption_check(const struct offload_custody *self, const json_t *record,
                              struct rt_why *why) {
     int64_t age_ms = offload_custody_now_ms(self) - self->rival_ms;
@@ -156,8 +157,9 @@ static void on_home_noted(struct meta_record_op *op, rt_err err) {
     offload_storage_drop(self->storage);
 }
 
-// The record follows metadata servers that are replaced one at a time, also if the cluster writes
-// no claims. Each loop notes its home only once, since brokers may have different lists.
+// Updates the home in the record, so that it follows metadata servers that are replaced one at a
+// time, even if the cluster writes no claims. Each loop does so only once, since brokers may have
+// different server lists.
 static void home_note(struct offload_custody *self) {
     const struct rt_bytes path = RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH);
     if (!self->is_read || self->is_reading || self->has_noted_home || !*self->home) return;
@@ -338,7 +340,8 @@ static void greeting_begin(struct offload_custody *self) {
     offload_identities_find(&self->identities);
 }
 
-// The loops of a cluster look at different moments, so mostly one of them renews a claim.
+// The interval is random, so that the loops of a cluster check at different moments and mostly only
+// one renews a claim.
 static void period_fire(struct rt_timer *timer) {
     struct offload_custody *self = rt_container_of(timer, struct offload_custody, period);
     uint64_t half_ms = (uint64_t)self->period_ms / 2;

@@ -35,32 +35,36 @@ enum offload_custody_state {
 };
 // The state as last read. Use offload_custody_ask before changing objects.
 enum offload_custody_state offload_custody_state(const struct offload_storage *storage);
-// Whether that state is DOUBT or COPY; then the reason is a clause for people, otherwise "".
+// Whether the custody state is DOUBT or COPY. If so, the reason is a human-readable clause,
+// otherwise "".
 bool offload_custody_is_denied(const struct offload_storage *storage);
 const char *offload_custody_reason(const struct offload_storage *storage);
 // Whether the cluster has started a short time ago, and is not proven yet.
 bool offload_custody_is_watching(const struct offload_storage *storage);
 // When `geminga restore adopt` last ran, in ms since 1970. 0: never.
 int64_t offload_custody_adopted_ms(const struct offload_storage *storage);
-// When `geminga restore finish` has run since then; 0: it has not.
+// When `geminga restore finish` ran after the last adoption; 0: it has not.
 int64_t offload_custody_finished_ms(const struct offload_storage *storage);
-// For that command: changes the record, which the caller stores. False: there was no adoption.
+// For `geminga restore finish`: changes the record, which the caller stores. Returns false if there
+// was no adoption.
 bool offload_custody_finish(const struct offload_storage *storage, json_t *record);
 // Whether this cluster has taken the place of the one with this instance id.
 bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
-// Changes the record before the first ledger of that cluster is borrowed (routes.h). Pure.
+// Changes the record before the first ledger of the cluster with this instance id is borrowed
+// (routes.h). Pure.
 void offload_custody_note_borrowing(json_t *record, const char *instance);
 
-// Is told when the state has changed. It ends with rt_list_remove(&watch->link).
+// A watch is notified when the state has changed. It ends with rt_list_remove(&watch->link).
 struct offload_custody_watch {
     void (*changed)(struct offload_custody_watch *watch);
     struct rt_list link;
 };
 void offload_custody_watch(struct offload_storage *storage, struct offload_custody_watch *watch);
 
-// Asks whether objects in `store` may be written and deleted now. RT_OK: they may. RT_ELOCKED: the
-// cluster is a copy, or in doubt. RT_EBUSY: it is not proven yet, and the caller `deletes`. After
-// any other error the answer is not known. Holds the storage.
+// Asks whether objects in `store` may be written and deleted now; RT_OK means yes. Fails with
+// RT_ELOCKED if the cluster is a copy or in doubt, and with RT_EBUSY if it is not proven yet and
+// the caller `deletes`. After any other error the answer is not known. Holds a reference to the
+// storage.
 struct offload_custody_ask {
     // Set by the caller. The store stays open until done.
     struct offload_storage *storage;
@@ -74,17 +78,20 @@ struct offload_custody_ask {
     struct rt_list link;  // private
 };
 void offload_custody_ask(struct offload_custody_ask *ask);
-// Asks now and every minute. The store is one of the storage's own (storage.h).
+// Checks the custody of a store now and every minute. The store is one of the storage's own
+// (storage.h).
 void offload_custody_follow(struct offload_storage *storage, struct object_store *store);
-// The same for a place that the operator has named, such as that of backups. All is copied.
+// Like offload_custody_follow, for a location that the operator has named, such as that of backups.
+// Copies all arguments.
 void offload_custody_follow_place(struct offload_storage *storage,
                                   const struct object_store_settings *place, const char *prefix);
-// Returns the store at such a place, for a single question. It belongs to the storage.
+// Returns the store at a location that the operator has named, for a single custody request. The
+// store belongs to the storage.
 rt_err offload_custody_place_store(struct offload_storage *storage,
                                    const struct object_store_settings *place,
                                    struct object_store **store, struct rt_why *why);
-// The cluster shares something else than objects with its copies: another cluster that it sends to.
-// Creates the record if there is none, so that a copy in another place is in doubt.
+// Declares that the cluster shares more than objects with its copies: another cluster that it sends
+// to. Creates the record if there is none, so that a copy in another place is in doubt.
 void offload_custody_share(struct offload_storage *storage);
 
 // For `geminga restore adopt`: changes the record, which the caller stores. Unless `is_forced`,

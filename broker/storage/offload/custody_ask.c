@@ -11,7 +11,7 @@
 
 #include "broker/storage/offload/custody_internal.h"
 
-// For each step on the metadata, and for one while the storage closes.
+// The timeout of each step on the metadata, and the shorter one while the storage closes.
 enum { TIMEOUT_MS = 30000, CLOSING_TIMEOUT_MS = 1000 };
 
 struct round {
@@ -89,7 +89,8 @@ static void storage_closes(struct offload_leftover *leftover) {
     if (rt_timer_is_armed(&self->timeout)) step_begin(self);
 }
 
-// Callers take some errors of a store for answers, so the metadata's own are not passed on.
+// Reports any metadata error as RT_EUNREACHABLE, since callers treat some errors of a store as
+// answers.
 static void metadata_failed(struct round *self, rt_err err) {
     round_end(self,
               rt_why_set(&self->why, RT_EUNREACHABLE,
@@ -110,7 +111,8 @@ static void record_write(struct round *self, const json_t *record, bool exists,
     rt_buf_fini(&text);
 }
 
-// RENEWING THE CLAIM. The answer is known by then: a store that is full must still be emptied.
+// RENEWING THE CLAIM. The verdict is known by then, and stands if the renewal fails: a full store
+// must still be emptied.
 
 static void on_claim_put(struct object_put *put, rt_err err) {
     struct round *self = rt_container_of(put, struct round, put);
@@ -170,8 +172,9 @@ static void on_rival_noted(struct meta_record_op *op, rt_err err) {
     round_end(self, RT_ELOCKED);
 }
 
-// The original of a copy may not have renewed its claim since the copy was made, so each claim
-// counts as the rival's. In a tie the rival learns of this cluster only by its claim.
+// Denies the custody. The original of a copy may not have renewed its claim since the copy was
+// made, so each claim counts as the rival's. In a tie this cluster renews its claim, since the
+// rival learns of it in no other way.
 static void custody_deny(struct round *self, json_t *record, bool exists, bool has_rival) {
     struct offload_custody *custody = self->custody;
     const struct offload_claim *found = &self->found;
@@ -191,7 +194,8 @@ static void custody_deny(struct round *self, json_t *record, bool exists, bool h
     round_end(self, RT_ELOCKED);
 }
 
-// The claim was read after the round began.
+// Whether the store has been watched for long enough. Compares the start of the round, since the
+// claim was read after it.
 static bool has_watched(const struct round *self) {
     struct offload_custody *custody = self->custody;
     if (!custody->watched_ns) custody->watched_ns = rt_loop_now(custody->storage->loop);
@@ -236,7 +240,8 @@ static void record_follow(struct round *self) {
 
 // READING THE CLAIM
 
-// In a folder, two writers at once and a crash can leave an empty file.
+// An empty object counts as no claim: in a folder, two concurrent writers and a crash can leave an
+// empty file.
 static void on_claim(struct object_get *get, rt_err err) {
     struct round *self = rt_container_of(get, struct round, get);
     self->why = get->why;
@@ -265,7 +270,8 @@ static void lineage_set(struct offload_custody *custody, const char *text) {
     }
 }
 
-// The instance id would not do: clusters that share their bookies have the same one.
+// Derives the lineage from the root's creation time. The instance id would not do: clusters that
+// share their bookies have the same one.
 static void on_root(struct meta_record_op *op, rt_err err) {
     struct round *self = step_end(op);
     if (err && err != RT_ENOTFOUND) return metadata_failed(self, err);

@@ -37,7 +37,7 @@ static inline int64_t offload_custody_now_ms(const struct offload_custody *custo
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(custody->storage->loop)) / RT_NS_PER_MS);
 }
 
-// A living rival has renewed its claim twice in this time.
+// Returns how long a store is watched. A running rival renews its claim twice in this time.
 static inline uint64_t offload_custody_watch_ns(const struct offload_custody *custody) {
     return (uint64_t)custody->period_ms * 5 / 2 * RT_NS_PER_MS;
 }
@@ -64,7 +64,8 @@ static inline void offload_custody_free(struct offload_custody *custody) {
     rt_free(custody);
 }
 
-// A damaged record counts as that of a copy, until an adoption replaces it. Returns a reference.
+// Decodes the record and returns a reference. A damaged record counts as that of a copy, until an
+// adoption replaces it.
 static inline json_t *offload_custody_record_of(struct rt_bytes bytes) {
     json_t *record = offload_custody_decode(bytes);
     return record ? record : json_pack("{s:{}}", "copy");

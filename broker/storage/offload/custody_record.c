@@ -3,7 +3,7 @@
 #include <string.h>
 
 enum { RUNS_MAX = 32 };
-// Numbers are raised, so they stay far below the limit of their type.
+// Numbers are capped far below the limit of their type, since they get incremented.
 static const json_int_t number_max = INT64_C(1) << 53;
 
 static int64_t number_of(const json_t *object, const char *key) {
@@ -19,7 +19,7 @@ static void text_set(json_t *object, const char *key, const char *text) {
     json_object_set_new(object, key, rt_json_text(rt_bytes_of(text)));
 }
 
-// Returns the member, which is made empty if it is missing or of another type than `empty`.
+// Returns the member. Sets it to `empty` first if it is missing or has another type than `empty`.
 static json_t *member_need(json_t *object, const char *key, json_t *empty) {
     json_t *member = json_object_get(object, key);
     if (member && json_typeof(member) == json_typeof(empty)) {
@@ -82,8 +82,9 @@ int64_t offload_custody_proof(const json_t *record) {
     return number_of(record, "proof");
 }
 
-// A cluster that has never claimed a store has no past that it could share with a rival. And only
-// one process at a time can lock the directory in which a standalone was proven.
+// No proof is needed if the cluster has never claimed a store, since it has no past to share with a
+// rival. Nor if a standalone is still in the directory where it was proven, since only one process
+// at a time can lock that.
 bool offload_custody_needs_proof(const json_t *record, const char *home) {
     const bool has_stayed =
         strstr(home, OFFLOAD_HOME_MOUNT) && strcmp(rt_json_text_of(record, "prover"), home) == 0;
@@ -106,7 +107,8 @@ static struct rt_bytes word_take(const char **at) {
     return word;
 }
 
-// Metadata servers are replaced one at a time, so one in common shows that it is the same service.
+// Whether two homes are the same metadata service. One server in common is enough, since servers
+// are replaced one at a time.
 static bool is_same_home(const char *one, const char *other) {
     if (!one || !*one || !*other) return true;
     while (*one) {
@@ -192,7 +194,7 @@ void offload_custody_note_move(json_t *record, const char *home, const char *ins
     list_add(record, "formers", instance);
 }
 
-// The clock orders adoptions that know nothing of each other.
+// The new epoch comes from the clock, which orders adoptions that know nothing of each other.
 void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms) {
     int64_t own = number_of(record, "epoch");
     int64_t rival = number_of(json_object_get(record, "copy"), "epoch");

@@ -34,29 +34,30 @@ struct offload_claim {
     int64_t epoch, number, proof, time_ms;
     char run[OFFLOAD_RUN_SIZE];
 };
-// RT_ECORRUPT: it is no claim.
+// Fails with RT_ECORRUPT if the bytes are not a claim.
 rt_err offload_claim_decode(struct rt_bytes bytes, struct offload_claim *claim);
 void offload_claim_encode(const struct offload_claim *claim, struct rt_buf *out);
 
-// Returns the record, or NULL if the bytes are none. In all functions, a NULL record is that of a
-// cluster that has never claimed a store.
+// Returns the record, or NULL if the bytes are not one. In all functions, a NULL record is that of
+// a cluster that has never claimed a store.
 json_t *offload_custody_decode(struct rt_bytes bytes);
 enum offload_custody_state offload_custody_judge(const json_t *record, const char *home);
 const char *offload_custody_explain(const json_t *record, const char *home);  // "": it is held
 bool offload_claim_is_of_rival(const json_t *record, const struct offload_claim *claim);
-// Of a rival's claim: whether the rival was neither adopted nor proven later than this cluster.
+// Whether the rival that wrote `claim` was neither adopted nor proven later than this cluster.
 bool offload_claim_is_unproven(const json_t *record, const struct offload_claim *claim);
 int64_t offload_custody_proof(const json_t *record);
 // Whether a cluster that starts with this record may be a snapshot of one that is running.
 bool offload_custody_needs_proof(const json_t *record, const char *home);
 bool offload_custody_is_tied(const json_t *record);
 
-// These change the record. The first fills the numbers of the claim, whose run and time are set.
+// These functions change the record. offload_custody_note_claim also fills in the numbers of
+// `claim`, whose run and time the caller has set.
 void offload_custody_note_claim(json_t *record, const char *lineage, const char *home,
                                 bool is_proven, struct offload_claim *claim);
 void offload_custody_note_rival(json_t *record, const char *lineage,
                                 const struct offload_claim *claim, bool is_tied, int64_t now_ms);
-// The metadata have moved to `home`, from the cluster with this instance id.
+// Records that the metadata have moved to `home`, from the cluster with this instance id.
 void offload_custody_note_move(json_t *record, const char *home, const char *instance);
 void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms);
 

@@ -11,7 +11,7 @@
 #define ROOT "/managed-ledgers"
 #define DOMAIN "/persistent"
 
-// The root, a tenant, the cluster of a v1 name, a namespace, its topics.
+// The levels of the walk: the root, a tenant, the cluster of a v1 name, a namespace, its topics.
 enum { DEPTH = 5 };
 
 void offload_custody_follow_rows(struct offload_storage *storage,
@@ -156,7 +156,8 @@ static void path_next(struct walk *self) {
     folder_list(self);
 }
 
-// A cluster without a lineage has never used a store.
+// Begins the walk once the custody is held and has a lineage. A cluster without one has never used
+// a store.
 static void walk_begin(struct walk *self) {
     const struct offload_custody *custody = self->storage->custody;
     self->step = walk_begin;

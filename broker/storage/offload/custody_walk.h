@@ -12,9 +12,9 @@
 void offload_custody_follow_rows(struct offload_storage *storage,
                                  const struct offload_settings *settings,
                                  const struct proto_ml_info *rows);
-// Does that for the records of all topics, with the settings of their namespaces. It begins once
-// the custody, which must be open, is held. It runs in the background with one request at a time,
-// and ends early if the storage is closed.
+// Calls offload_custody_follow_rows for the records of all topics, with the settings of their
+// namespaces. It begins once the custody, which must be open, is held. It runs in the background
+// with one request at a time, and ends early if the storage is closed.
 void offload_custody_walk(struct offload_storage *storage);
 
 #endif

@@ -21,13 +21,15 @@
 // The first mark is at the first entry. The index is valid if the marks add up to the entries of
 // the ledger and to the size of the data object.
 enum { VERSION = 2, CRC_SIZE = 4 };
-// A request for MARK_BYTES costs hardly more than one for less, so small entries share a mark. An
-// entry of LARGE_ENTRY_BYTES gets its own. In large ledgers both grow, to limit the index.
+// Small entries share a mark (a seek point), since a request for MARK_BYTES costs hardly more than
+// a smaller one. An entry of LARGE_ENTRY_BYTES gets its own. In large ledgers rows and marks grow,
+// to limit the size of the index.
 enum { ROW_BYTES = 1 << 20, MARK_BYTES = 64 << 10, LARGE_ENTRY_BYTES = 8 << 10 };
 enum { ROWS_AIM = 1 << 16, MARKS_AIM = 1 << 14 };
 #define OFFSET_MAX (INT64_MAX / 2)
 
-// The bytes that Pulsar's checksum does not cover: all that precedes them, or the whole entry.
+// Returns the bytes that Pulsar's checksum does not cover: those before the checksummed part, or
+// the whole entry if it has no checksum.
 static struct rt_bytes unguarded_of(struct rt_bytes entry) {
     struct proto_pulsar_entry parts;
     if (proto_pulsar_entry_decode(entry, &parts) || !parts.has_checksum) return entry;
@@ -65,7 +67,8 @@ static struct managed_outline outline_of(struct rt_bytes entry) {
     return outline;
 }
 
-// Offsets stay known if no entry has a stamp, or if all have and these ascend.
+// Extends an outline by the next one. Offsets stay known if no entry has a stamp, or if all have
+// ascending stamps.
 static void outline_extend(struct managed_outline *outline, const struct managed_outline *next) {
     if (next->earliest_ms < outline->earliest_ms) outline->earliest_ms = next->earliest_ms;
     if (next->latest_ms > outline->latest_ms) outline->latest_ms = next->latest_ms;
@@ -151,7 +154,8 @@ void offload_fine_writer_end(struct offload_fine_writer *writer, const struct of
 
 // READING
 
-// Moves the place over the marks. Returns false if they are empty or go beyond `limit`.
+// Advances `place` (entry id, byte offset) past a row's marks. Returns false if they are missing,
+// malformed or end beyond `limit`.
 static bool marks_pass(struct rt_bytes marks, bool has_checksums, struct offload_place limit,
                        struct offload_place *place) {
     struct rt_reader r = rt_reader_over(marks);

@@ -12,7 +12,7 @@
 
 #define OFFLOAD_FINE_KEY RT_BYTES_LITERAL("geminga.index")
 
-// The entries from `begin` up to, but without, `end`.
+// The entries from `begin` up to, but not including, `end`.
 struct offload_extent {
     struct offload_place begin, end;
 };
@@ -28,18 +28,20 @@ struct offload_fine_index {
     size_t row_count;  // 0: the ledger has no fine index
     bool has_checksums;
 };
-// Takes it from Pulsar's index, and borrows from that and the arena. RT_ECORRUPT: it is damaged or
-// that of another object. RT_EUNSUPPORTED: it has a later version. After an error it has no rows.
+// Extracts the fine index from Pulsar's index; it borrows from that and the arena. Fails with
+// RT_ECORRUPT if it is damaged or belongs to another object, and with RT_EUNSUPPORTED for a later
+// version. After an error it has no rows.
 rt_err offload_fine_decode(const struct offload_index *index, struct rt_arena *arena,
                            struct offload_fine_index *fine);
-// These return the last row or mark that begins behind neither member of `place`, which does not
-// lie in front of the first entry.
+// These return the last row or mark that begins at or before both the entry and the offset of
+// `place`. `place` must not lie before the first entry.
 const struct offload_row *offload_fine_row(const struct offload_fine_index *fine,
                                            struct offload_place place);
 struct offload_extent offload_fine_mark(const struct offload_fine_index *fine,
                                         struct offload_place place);
-// Whether the entries of a mark are as they were written, but for what their own checksums cover.
-// `bytes` are those of the mark that has this entry. The index must have checksums.
+// Whether the entries of a mark are as they were written, except for the bytes that their own
+// checksums cover. `bytes` are those of the mark that has this entry. The index must have
+// checksums.
 bool offload_fine_verify(const struct offload_fine_index *fine, const struct offload_index *index,
                          int64_t entry, struct rt_bytes bytes);
 
@@ -56,7 +58,7 @@ void offload_fine_writer_init(struct offload_fine_writer *writer, uint64_t ledge
 // Adds the next entry, whose header is at this offset of the data object.
 void offload_fine_writer_add(struct offload_fine_writer *writer, uint64_t offset,
                              struct rt_bytes entry);
-// Encodes Pulsar's index with the fine index in it. All entries were added.
+// Encodes Pulsar's index with the fine index in it. Call it after all entries were added.
 void offload_fine_writer_end(struct offload_fine_writer *writer, const struct offload_index *index,
                              struct rt_buf *out);
 void offload_fine_writer_fini(struct offload_fine_writer *writer);

@@ -16,7 +16,7 @@ struct offload_keys {
     char data[OFFLOAD_KEY_SIZE], index[OFFLOAD_KEY_SIZE];
 };
 void offload_keys_make(struct offload_keys *keys, int64_t uid_msb, int64_t uid_lsb, int64_t ledger);
-// Takes one of both names apart. Returns false if it is another object's.
+// Parses the name of a data or index object. Returns false for the name of any other object.
 bool offload_key_parse(const char *key, int64_t *uid_msb, int64_t *uid_lsb, int64_t *ledger);
 
 struct offload_block {
@@ -41,8 +41,9 @@ struct offload_index {
     size_t block_count;
 };
 void offload_index_encode(const struct offload_index *index, struct rt_buf *out);
-// The index borrows from the bytes and the arena. RT_ECORRUPT: truncated, or contradictory.
-// RT_EUNSUPPORTED: an index of several ledgers, as no release of Pulsar has written it.
+// Decodes an index, which borrows from the bytes and the arena. Fails with RT_ECORRUPT if it is
+// truncated or inconsistent, and with RT_EUNSUPPORTED for an index of several ledgers, which no
+// release of Pulsar has written.
 rt_err offload_index_decode(struct rt_bytes bytes, struct rt_arena *arena,
                             struct offload_index *index, struct rt_why *why);
 // Returns the block that has the entry, which must be one of the ledger's.
@@ -62,8 +63,8 @@ struct offload_writer {
 };
 void offload_writer_init(struct offload_writer *writer, int64_t entries, uint64_t payload,
                          uint64_t block_max);
-// Appends the next entry to `out`. One above block_max gets a larger block to itself. RT_ECORRUPT:
-// the ledger has more than it should.
+// Appends the next entry to `out`. An entry larger than block_max gets a larger block to itself.
+// Fails with RT_ECORRUPT if the ledger has more than the writer was told.
 rt_err offload_writer_add(struct offload_writer *writer, struct rt_bytes entry, struct rt_buf *out);
 bool offload_writer_is_done(const struct offload_writer *writer);  // it has all entries and bytes
 void offload_writer_fini(struct offload_writer *writer);

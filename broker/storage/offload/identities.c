@@ -32,7 +32,7 @@ static void metadata_failed(struct offload_identities *self, rt_err err) {
                          rt_err_text(err)));
 }
 
-// Returns false after ending the search, because the storage closes.
+// Returns true unless the storage is closing, in which case it ends the search.
 static bool may_ask(struct offload_identities *self) {
     self->is_asking = !self->storage->closed;
     if (!self->is_asking) metadata_failed(self, RT_ECANCELED);
@@ -57,14 +57,15 @@ static struct rt_bytes record_text(struct offload_identities *self, const char *
     return rt_bytes_of(rt_arena_print(&self->arena, "%s %s", self->folder, state));
 }
 
-// Whichever broker has changed the record, it says what to do next.
+// Rereads the record, which says what to do next, whether this broker or another has changed it.
 static void on_changed(struct meta_record_op *op, rt_err err) {
     struct offload_identities *self = identities_of(op);
     if (err && err != RT_EEXIST && err != RT_EAGAIN) return metadata_failed(self, err);
     folder_read(self);
 }
 
-// Only a folder whose mark has the id says that an object does not exist.
+// RT_ENOTFOUND also proves the mark: a folder reports an object as missing only if its mark has the
+// id.
 static void on_marked(struct object_get *get, rt_err err) {
     struct offload_identities *self = rt_container_of(get, struct offload_identities, get);
     self->why = get->why;

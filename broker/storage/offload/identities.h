@@ -24,7 +24,7 @@ struct offload_identities {
     bool is_used;                             // the folder of the settings is known to have ledgers
     bool needs_mark;                          // a folder that has no mark yet gets no identity now
     void (*done)(struct offload_identities *identities, rt_err err);
-    // ---- "": there is none
+    // ---- Results; "" if there is no such identity
     char cluster[OFFLOAD_ID_SIZE], folder[OFFLOAD_ID_SIZE];
     struct rt_why why;
     // Private.
@@ -37,10 +37,11 @@ struct offload_identities {
     bool is_asking;  // the metadata service
     rt_err err;
 };
-// Finds the identities, and marks a folder that is used for the first time. Holds the storage.
+// Finds the identities, and marks a folder that is used for the first time. Holds a reference to
+// the storage.
 void offload_identities_find(struct offload_identities *self);
 
-// Returns the path of the record of a fileSystemURI. NULL: that is no folder.
+// Returns the path of the record of a fileSystemURI, or NULL if the URI is not a folder.
 const char *offload_folder_record_path(const char *uri, struct rt_arena *arena);
 // Whether this record says that the folder has had a mark.
 bool offload_folder_is_used(struct rt_bytes record);

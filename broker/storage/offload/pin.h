@@ -1,4 +1,4 @@
-// What defers the deletion of objects that the metadata no longer name: a copy of the metadata that
+// Defers the deletion of objects that the metadata no longer name, while a copy of the metadata
 // still names them.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_PIN_H
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_PIN_H
@@ -10,15 +10,17 @@
 #define OFFLOAD_PIN_PATH "/admin/backup/objects"
 
 // Asks whether a standby cluster can do without some objects. The metadata must have dropped them
-// before the first question. RT_OK: it can, or there is no standby. RT_EBUSY: not yet; a later
-// question with the same `id` goes on with the wait. RT_EUNREACHABLE: the answer is not known.
+// before the first request. Results: RT_OK if it can, or there is no standby; RT_EBUSY if not yet,
+// and a later request with the same `id` continues the wait; RT_EUNREACHABLE if the answer is not
+// known.
 struct offload_permit {
     uint64_t id;  // a hash of the objects' name
     void (*done)(struct offload_permit *permit, rt_err err);
     struct rt_list link;  // private
 };
 
-// Answers those questions for one storage, which owns it. broker/standby/objects.h implements it.
+// Answers the offload_permit requests of one storage, which owns it. broker/standby/objects.h
+// implements it.
 struct offload_guard {
     void (*ask)(struct offload_guard *guard, struct offload_permit *permit);  // holds the storage
     void (*forget)(struct offload_guard *guard, uint64_t id);  // the objects are deleted

@@ -44,7 +44,7 @@ static bool name_matches(struct rt_bytes pattern, const char *name) {
     return strncmp(name, "http", 4) != 0 || !strchr(name + pattern.size, '/');
 }
 
-// Each name has a colon before its first "=".
+// Matches an entry of the form NAME or TENANT=NAME. A name always has a colon before its first "=".
 static bool entry_matches(struct rt_bytes entry, const char *tenant, const char *name) {
     size_t at = 0;
     while (at < entry.size && entry.data[at] != '=' && entry.data[at] != ':') at++;
@@ -100,14 +100,15 @@ static bool is_listed(const struct judging *self, const char *name) {
            list_has(self->places->tenants, self->settings->tenant, name);
 }
 
-// The name of a bucket in one cloud says nothing about the bucket of that name in another.
+// Whether this is the location from broker.conf. A bucket of the same name in another cloud is not.
 static bool is_brokers_place(const struct judging *self, const char *name) {
     bool is_of_cloud = !has_driver(self->settings, "filesystem") && !*self->settings->endpoint;
     return !(is_of_cloud && self->has_other_driver) &&
            is_same(name, place_name(&self->own, self->arena));
 }
 
-// Keys of a policy replace all credentials of the broker, but only for stores with the S3 protocol.
+// Whether the policy has its own keys. They replace all credentials of the broker, but only for
+// stores with the S3 protocol.
 static bool has_own_keys(const struct judging *self) {
     const struct offload_settings *settings = self->settings;
     return !has_driver(settings, "azureblob") && !has_driver(settings, "google-cloud-storage") &&
@@ -115,8 +116,8 @@ static bool has_own_keys(const struct judging *self) {
            *settings->key_secret && !is_same(settings->key_secret, self->own.key_secret);
 }
 
-// Region and bucket become parts of host names and paths. At Amazon, a region that begins with "s3"
-// would make the rest of the host the name of a bucket.
+// Whether the region is safe to use: region and bucket become parts of host names and paths. At
+// Amazon, a region that begins with "s3" would turn the rest of the host into a bucket name.
 static bool has_plain_region(const struct judging *self) {
     const char *region = self->settings->region;
     return is_same(region, self->own.region) ||
@@ -148,7 +149,8 @@ static rt_err refuse(const char *name, const char *key, struct rt_why *why) {
     return rt_why_set(why, RT_EACCESS, "the operator has not listed in %s: %s", key, name);
 }
 
-// An address with a login or a query may hold a secret, and no store can be opened there.
+// Refuses a location. An address with a login or a query is not quoted: it may hold a secret, and
+// no store can be opened there.
 static rt_err place_refuse(const struct offload_settings *settings, const char *name,
                            const char *key, struct rt_arena *arena, struct rt_why *why) {
     if (has_driver(settings, "filesystem") ? !offload_folder_path(settings->folder, arena)
@@ -214,8 +216,8 @@ rt_err offload_places_check_policy(const struct offload_places *places, const js
 
 // PLACES THAT HAVE LEDGERS
 
-// The broker only asks for the objects that it has written there. So its credentials may be used
-// for any bucket, as long as they go to a server that the operator trusts.
+// Whether the broker's credentials may be used here. The broker only requests objects that it has
+// written, so any bucket is allowed, as long as the server is one that the operator trusts.
 static bool takes_brokers_credentials(const struct judging *self) {
     const struct offload_settings *settings = self->settings;
     const char *name = place_name(settings, self->arena);

@@ -24,15 +24,16 @@ struct offload_places {
 
 // In all functions, `broker` is the layer of broker.conf, whose own place needs no entry.
 
-// Whether new ledgers may go where the settings say. RT_EACCESS: `why` names the missing entry.
+// Checks whether new ledgers may go where the settings say. If not, fails with RT_EACCESS, and
+// `why` names the missing entry.
 rt_err offload_places_check(const struct offload_places *places, const json_t *broker,
                             const struct offload_settings *settings, struct rt_why *why);
-// The same for a policy that is about to be stored.
+// Like offload_places_check, for a policy that is about to be stored.
 rt_err offload_places_check_policy(const struct offload_places *places, const json_t *broker,
                                    const json_t *policy, const char *tenant, struct rt_why *why);
-// For the place that a ledger's record names, which stays readable without an entry: takes from the
-// settings what may not be used there. Returns whether credentials were taken. `was_operators`: the
-// endpoint was that of broker.conf when the ledger was offloaded.
+// Removes from the settings what may not be used at the location that a ledger's record names; that
+// location stays readable without an entry. Returns whether credentials were removed.
+// `was_operators`: the endpoint was that of broker.conf when the ledger was offloaded.
 bool offload_places_restrict(const struct offload_places *places, const json_t *broker,
                              bool was_operators, struct offload_settings *settings,
                              struct rt_arena *arena);

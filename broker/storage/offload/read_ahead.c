@@ -19,7 +19,7 @@ static void stream_release(struct offload_stream *stream) {
     stream->reach = 0;
 }
 
-// It keeps its place.
+// Stops the stream's read-ahead. The stream keeps its position.
 static void stream_stop(struct offload_stream *stream) {
     stream_release(stream);
     stream->passed = stream->window = stream->reads = 0;
@@ -47,14 +47,15 @@ struct offload_place offload_streams_nearer(const struct offload_streams *stream
     return place;
 }
 
-// A reader that could not use all entries of its last read begins among them.
+// Whether a read from `begin` continues the stream. It may begin among the entries of the last
+// read, if the reader could not use all of them.
 static bool continues(const struct offload_stream *stream, struct offload_place begin) {
     const struct offload_extent *last = &stream->last;
     if (!last->end.offset || begin.entry < last->begin.entry) return false;
     return begin.entry <= last->end.entry || begin.offset <= last->end.offset + GAP_BYTES;
 }
 
-// Single reads replace each other, and no stream that reads ahead.
+// Orders streams for eviction: single reads replace each other before any stream that reads ahead.
 static bool is_less_useful(const struct offload_stream *stream,
                            const struct offload_stream *other) {
     if (!stream->window != !other->window) return !stream->window;
@@ -85,8 +86,8 @@ static void idle_streams_stop(struct offload_cache *cache, uint64_t now_ns) {
     }
 }
 
-// Where the share of the stream is small, so are its requests. But they are never smaller than
-// the requests that the reader would make without read-ahead.
+// Fills the read-ahead window. A stream with a small share makes small requests, but never smaller
+// ones than the reader would make without read-ahead.
 static void window_fill(struct offload_stream *stream, size_t wanted) {
     struct offload_object *object = stream->keeper.object;
     uint64_t at = stream->last.end.offset, end = smaller(at + stream->window, object->size);

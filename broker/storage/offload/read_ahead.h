@@ -39,10 +39,12 @@ struct offload_place offload_streams_nearer(const struct offload_streams *stream
 // it would fetch by itself. Returns how many bytes to read ahead in the next ledger.
 size_t offload_streams_note(struct offload_streams *streams, struct offload_extent read,
                             size_t wanted, bool has_waited);
-// Continues a stream of the ledger before at the first entry. Returns the same.
+// Continues a stream from the previous ledger at the first entry. Returns how many bytes to read
+// ahead in the next ledger.
 size_t offload_streams_enter(struct offload_streams *streams, struct offload_place first,
                              size_t window);
-// Fetches what a read from this place will want, and keeps it until that read. It begins no window.
+// Prefetches what a read from this place will need, and keeps it until that read. Starts no
+// read-ahead window.
 void offload_streams_expect(struct offload_streams *streams, struct offload_place begin,
                             size_t bytes);
 

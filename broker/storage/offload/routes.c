@@ -60,7 +60,8 @@ struct proto_ml_offload_driver offload_place_make(const struct offload_storage *
         .name = rt_bytes_of(settings->driver), .properties = items, .property_count = count};
 }
 
-// Settings without a bucket lack the store, so then the mark of the writer's endpoint counts.
+// If the broker's settings have no bucket, the place counts as the broker's if it is marked as
+// written through the broker's endpoint.
 bool offload_place_is_brokers(const struct offload_storage *storage,
                               const struct proto_ml_offload_driver *place) {
     struct rt_arena arena = {0};
@@ -197,7 +198,7 @@ static bool is_same_server(const struct offload_settings *one, const struct offl
     return strcmp(one->endpoint, other->endpoint) == 0 && strcmp(one->region, other->region) == 0;
 }
 
-// The recorded bucket at the endpoint of today, or the folder of today.
+// Adds a route to the recorded bucket at the current endpoint, or to the current folder.
 static void moved_add(struct finding *self, const struct offload_settings *settings,
                       const struct offload_settings *recorded) {
     struct offload_settings moved = *recorded;
@@ -232,8 +233,9 @@ static void layer_add(struct finding *self, const json_t *broker,
     route_add(self, broker, at_record(self, own), true);
 }
 
-// The ledger may have gone to the broker's store before a policy or a dynamic option named other
-// credentials. It may also have gone to a policy's bucket with the credentials of a former store.
+// Adds routes with the broker's credentials. The ledger may have gone to the broker's store before
+// a policy or a dynamic option named other credentials, or to a policy's bucket with the
+// credentials of a former store.
 static void brokers_add(struct finding *self, const struct offload_settings *recorded) {
     const struct offload_storage *storage = self->storage;
     if (is_folder(recorded->driver) || !*recorded->bucket) return;

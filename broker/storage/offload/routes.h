@@ -39,7 +39,8 @@ struct proto_ml_offload_driver offload_place_make(const struct offload_storage *
 bool offload_place_is_brokers(const struct offload_storage *storage,
                               const struct proto_ml_offload_driver *place);
 // A BORROWED ledger was restored from the objects of another installation. It has a new id, so its
-// place names the one in the keys. Its objects are deleted only after an adoption (custody.h).
+// place records the old id, which the object keys have. Its objects are deleted only after an
+// adoption (custody.h).
 void offload_place_borrow(struct proto_ml_offload_driver *place, const char *instance,
                           int64_t ledger, struct rt_arena *arena);
 struct rt_bytes offload_place_lender(const struct proto_ml_offload_driver *place);  // or empty
@@ -48,7 +49,7 @@ int64_t offload_ledger_id(const struct proto_ml_ledger *ledger);
 // Returns the ledger whose objects have this uid, whatever its id; NULL: none.
 const struct proto_ml_ledger *offload_attempt_find(const struct proto_ml_info *info,
                                                    int64_t uid_msb, int64_t uid_lsb);
-// Whether a page may have such ledgers, whose objects have other ids than the rows.
+// Whether a page may have borrowed ledgers, whose objects have other ids than the rows.
 struct broker_page;
 bool offload_page_borrows(const struct broker_page *page);
 

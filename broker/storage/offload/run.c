@@ -125,8 +125,9 @@ static bool record_confirm(struct managed_op *op, struct managed_draft *draft) {
     return true;
 }
 
-// Names the new attempt in place of the last one. The ledger may be open again: while the metadata
-// service is slow, the record can call one closed that is still written (managed_rollover.c).
+// Records the new attempt in place of the last one. The ledger may be open again: while the
+// metadata service is slow, the record can list a ledger as closed that is still written
+// (managed_rollover.c).
 static bool attempt_begin(struct managed_op *op, struct managed_draft *draft) {
     struct offload_run *run = rt_container_of(op, struct offload_run, op);
     struct proto_ml_ledger *item = item_find(run, draft);
@@ -178,7 +179,8 @@ static void ledger_end(struct offload_run *run) {
     ledger_next(run);
 }
 
-// Goes on with the next ledger, unless that would fail for the same reason.
+// Records the run's first error. The run goes on with the next ledger, unless `stops` says that it
+// would fail for the same reason.
 static void error_note(struct offload_run *run, rt_err err, const char *why, bool stops) {
     run->stops |= stops;
     if (run->err) return;
@@ -220,8 +222,8 @@ static void erase_repeat_if_failed(struct offload_attempt *attempt, rt_err err) 
         managed_source_tiered(attempt->context, &attempt->ledger)->erase_later(&attempt->erase);
 }
 
-// For an attempt that was canceled, or that the record no longer names. Other deletions may have
-// looked for its objects before they were written.
+// Called after the deletion of an attempt that was canceled, or that the record no longer names.
+// Other deletions may have looked for its objects before they were written.
 static void on_own_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     erase_repeat_if_failed(attempt, err);
@@ -238,7 +240,8 @@ static bool has_attempt(const struct proto_ml_info *info, const struct offload_a
     return false;
 }
 
-// After a failed upload. While the record names the attempt, the next one deletes what is left.
+// Called after the deletion of a failed upload. While the record names the attempt, the next
+// attempt deletes what is left.
 static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (attempt->run && has_attempt(managed_ledger_info(attempt->run->log), attempt))
@@ -246,8 +249,8 @@ static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
     on_own_erased(erase, err);
 }
 
-// AFTER THE TOPIC WAS LOST while the attempt was completed, the record tells whether it is. If the
-// record does not name the attempt, no other broker deletes its objects.
+// AFTER THE TOPIC WAS LOST while the attempt was being completed, the record tells whether it was
+// completed. If the record does not name the attempt, no other broker deletes its objects.
 
 static bool is_named(struct offload_attempt *attempt, struct rt_bytes data) {
     struct broker_log_record record;
@@ -268,7 +271,7 @@ static void attempt_compare(struct offload_attempt *attempt) {
     char *path =
         rt_arena_print(&attempt->arena, "/managed-ledgers/%s", attempt->upload.managed_name);
     attempt->is_busy = true;
-    // An old record would not have the attempt, nor that it is complete.
+    // Reads the latest record, since a stale one would lack the attempt or its completion.
     meta_record_follow(attempt->context->records, &attempt->record, rt_bytes_of(path),
                        &attempt->arena, NULL, on_record);
 }
@@ -298,7 +301,7 @@ static void on_completed(struct managed_op *op, rt_err err) {
     ledger_end(run);
 }
 
-// From now on a cut may call the attempt complete, so its deletion needs a permit (pin.h).
+// From now on a cut may list the attempt as complete, so its deletion needs a permit (pin.h).
 static void record_complete(struct offload_run *run) {
     run->attempt->ledger.offload.complete = true;
     record_change(run, attempt_complete, on_completed);
@@ -359,8 +362,8 @@ static void on_begun(struct managed_op *op, rt_err err) {
 
 // BEGINNING
 
-// A store whose claim cannot be read is no reason to keep ledgers on the bookies: new objects
-// replace none.
+// Goes on even if the store's claim cannot be read, rather than keep ledgers on the bookies: new
+// objects overwrite nothing.
 static void on_custody(struct offload_custody_ask *ask, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(ask, struct offload_attempt, custody);
     const struct offload_identities *identities = &attempt->identities;
@@ -410,7 +413,8 @@ static void attempt_new(struct offload_run *run) {
 
 // THE EARLIER ATTEMPT that the record names
 
-// What cannot be deleted only takes space, while ledgers that cannot move fill the bookies.
+// Starts a new attempt even if the deletion has failed: leftover objects only take space, while
+// ledgers that are not offloaded fill the bookies.
 static void on_last_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (!attempt->run) return attempt_free(attempt);
@@ -445,7 +449,8 @@ static void on_bookies_read(struct offload_upload *upload, rt_err err) {
     ledger_end(run);
 }
 
-// Each bookie drops a deleted ledger at its own time, so only a read of all entries is a proof.
+// Reads all entries from the bookies. Only that proves that they have the ledger, since each bookie
+// drops a deleted ledger at its own time.
 static void on_copy_opened(struct managed_source_open *open, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(open, struct offload_attempt, copy);
     if (!err) open->source->kind->release(open->source);

@@ -46,7 +46,7 @@ struct offload_run {
     rt_err err;
 };
 void offload_run_start(struct offload_run *run);
-// Ends the run soon, also while the store does not answer. `done` is called nevertheless.
+// Ends the run soon, even while the store does not respond. `done` is still called.
 void offload_run_cancel(struct offload_run *run);
 // Lets the run end after the present ledger.
 void offload_run_stop(struct offload_run *run);

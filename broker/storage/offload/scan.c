@@ -11,10 +11,10 @@
 #include "runtime/digest/siphash.h"
 #include "runtime/backoff.h"
 
-// Objects that are examined at a time, and the time for one page of the store. A worker that has
-// begun when the time is over goes on for as long as the store repeats its request.
+// The number of objects examined concurrently, and the time limit for one page of the store. A
+// worker that is under way at the limit goes on for as long as the store retries its request.
 enum { WORKERS = 16, PAGE_MS = 20000 };
-// The orphans of a page wait together for a standby, for so many further passes.
+// The orphans of a page wait together for a standby, for at most this many further passes.
 enum { PASSES_MAX = 5 };
 
 struct worker {

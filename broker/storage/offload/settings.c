@@ -35,7 +35,7 @@ const char *offload_driver_constant(struct rt_bytes driver) {
 
 enum { OWN_NAME_SIZE = 80 };
 
-// Some drivers have a member under a name of their own, such as s3ManagedLedgerOffloadBucket for
+// Prints the driver-specific name of a member, such as s3ManagedLedgerOffloadBucket for
 // managedLedgerOffloadBucket. Returns false if this driver has no such names.
 static bool own_name_print(const struct driver *driver, const char *name, char own[OWN_NAME_SIZE]) {
     static const char general[] = "managedLedger";
@@ -44,8 +44,9 @@ static bool own_name_print(const struct driver *driver, const char *name, char o
     return true;
 }
 
-// A driver's own name precedes the general one only within a layer. Clients written in Go send ""
-// and 0 for what they do not set.
+// Drops driver-specific members of lower layers that `from` sets under the general name: the
+// specific name takes precedence only within a layer. Clients written in Go send "" and 0 for what
+// they do not set.
 static void own_names_drop(json_t *merged, const json_t *from) {
     const char *name;
     json_t *value;
@@ -73,7 +74,8 @@ const struct offload_old_member offload_old_members[] = {
     {"offload_deletion_lag_ms", "managedLedgerOffloadDeletionLagInMillis"},
     {NULL, NULL}};
 
-// -1 is the value of thresholds that were never set, while a lag of -1 means "never".
+// Merges the namespace's older members. A threshold of -1 is skipped as unset, while a lag of -1
+// means "never".
 static void old_members_take(json_t *merged, const json_t *record) {
     for (const struct offload_old_member *old = offload_old_members; old->name; old++) {
         json_t *value = json_object_get(record, old->name);
@@ -83,9 +85,9 @@ static void old_members_take(json_t *merged, const json_t *record) {
     }
 }
 
-// A request to Google's store has a token of the broker, which is good for all buckets of its
-// service account. So only broker.conf may send it to another server: no policy, and no dynamic
-// option.
+// Whether the endpoint is Google's own. A request to Google's store has a token of the broker,
+// which is valid for all buckets of its service account. So only broker.conf may send it to another
+// server, not a policy or a dynamic option.
 static bool is_of_google(const char *endpoint) {
     static const char scheme[] = "https://", domain[] = ".googleapis.com";
     if (strncmp(endpoint, scheme, strlen(scheme)) != 0) return false;
@@ -119,7 +121,8 @@ json_t *offload_layers_merge(const struct offload_layers *layers) {
     members_take(merged, json_object_get(layers->space, "offload_policies"));
     members_take(merged, layers->topic);
     google_endpoint_check(merged, layers->broker);
-    // A tenant must not turn its bucket into a host that gets the broker's credentials.
+    // Only the broker's layer sets this: a tenant must not turn its bucket into a host that gets
+    // the broker's credentials.
     json_object_set_new(
         merged, "bucketInHost",
         json_boolean(json_is_true(json_object_get(layers->broker, "bucketInHost"))));
@@ -162,7 +165,7 @@ void offload_settings_read(const json_t *merged, struct rt_arena *arena,
     const struct driver *driver = driver_find(rt_bytes_of(name));
     bool is_google = driver && driver->prefix && driver->prefix[0] == 'g';
 #define MEMBER(name) member(merged, driver, "managedLedgerOffload" name)
-    // With any driver, since older ledgers may be in Google's store.
+    // Read whatever the driver, since older ledgers may be in Google's store.
     const char *key_file =
         text(json_object_get(merged, "gcsManagedLedgerOffloadServiceAccountKeyFile"), arena);
     const char *uri = text(json_object_get(merged, "fileSystemURI"), arena);

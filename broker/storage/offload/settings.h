@@ -24,7 +24,7 @@ struct offload_settings {
     bool prefers_bookies;    // reads from the bookies while they have the ledger
 };
 
-// A member of the broker's layer: its endpoint is not from broker.conf.
+// A member of the broker's layer, set if its endpoint is not from broker.conf.
 #define OFFLOAD_DYNAMIC_ENDPOINT "isEndpointDynamic"
 
 // JSON objects with the members of Pulsar's offload policy; NULL: none.
@@ -49,7 +49,7 @@ void offload_settings_read(const json_t *merged, struct rt_arena *arena,
 // Returns the path that a fileSystemURI names, without doubled or final slashes. NULL: it is not
 // an absolute path of this machine.
 const char *offload_folder_path(const char *uri, struct rt_arena *arena);
-// RT_EINVAL: the driver can never work with these settings.
+// Fails with RT_EINVAL if the driver can never work with these settings.
 rt_err offload_settings_check(const struct offload_settings *settings, struct rt_why *why);
 
 // The value of managedLedgerOffloadDriver in a ledger's record, such as "AWS_S3" for "aws-s3".

@@ -8,7 +8,8 @@
 #include "runtime/hash.h"
 
 enum { CACHE_BYTES = 64 << 20, UPLOADS = 2 };
-// While closing, stores are given up after this time without a deletion.
+// While the storage closes, requests to stores are canceled once GRACE_MS passes without a
+// completed deletion.
 enum { GRACE_MS = 1000 };
 // Polled because a store does not report the requests that follow those that were given up.
 enum { GIVEN_UP_POLL_MS = 50 };
@@ -62,8 +63,8 @@ static const char *or_null(const char *text) {
     return *text ? text : NULL;
 }
 
-// Keys and role of AWS are for stores with its protocol. The broker may have them for new ledgers
-// while older ones are in another cloud.
+// Removes the AWS keys and role for stores with another protocol. The broker may have them for new
+// ledgers while older ones are in another cloud.
 static struct offload_settings own_keys_only(const struct offload_settings *settings) {
     struct offload_settings own = *settings;
     if (strcasecmp(own.driver, "azureblob") == 0 ||

@@ -17,7 +17,7 @@ struct offload_guard;
 struct offload_settings_item;
 struct offload_store;
 
-// Waits for a place among the uploads of the loop.
+// Waits for one of the loop's upload slots.
 struct offload_turn {
     void (*begin)(struct offload_turn *turn);
     struct rt_list link;  // private
@@ -66,7 +66,8 @@ struct offload_storage {
 };
 
 struct offload_storage *offload_storage_open(struct rt_loop *loop);
-// All topics are closed. Closing waits for the holds, but not for a store that does not answer.
+// Call it after all topics are closed. Closing waits until all references are dropped, but not for
+// a store that does not respond.
 void offload_storage_close(struct offload_storage *storage, struct rt_task *closed);
 void offload_storage_hold(struct offload_storage *storage);
 void offload_storage_drop(struct offload_storage *storage);
@@ -79,27 +80,30 @@ struct offload_limits {
 // Takes over the reference to `broker`: see struct offload_layers.
 void offload_storage_configure(struct offload_storage *storage, const struct offload_limits *limits,
                                json_t *broker);
-// Dynamic options have changed that layer. Takes over both references. Settings and stores that are
-// in use stay valid.
+// Called when dynamic options have changed the broker's layer. Takes over both references. Settings
+// and stores that are in use stay valid.
 void offload_storage_move(struct offload_storage *storage, json_t *broker, json_t *formers);
 
-// Where the identities are. `ledgers` is the path of the ledgers' metadata.
+// Tells the storage where the identities are stored. `ledgers` is the path of the ledgers'
+// metadata.
 void offload_storage_identify(struct offload_storage *storage, struct meta_records *records,
                               const char *ledgers);
-// Copies the lists. They count for all that begins from now on.
+// Sets the lists of permitted locations, which it copies. They apply to everything that begins from
+// now on.
 void offload_storage_guard(struct offload_storage *storage, const struct offload_places *places);
 // offload_places_check with the lists of the storage.
 rt_err offload_storage_permits(const struct offload_storage *storage,
                                const struct offload_settings *settings, struct rt_why *why);
 
-// Settings of a topic. `layers->broker` is ignored. Equal settings have one address, which is valid
-// until the storage is closed.
+// Returns the settings of a topic. `layers->broker` is ignored. Equal settings share one pointer,
+// which is valid until the storage is closed.
 const struct offload_settings *offload_settings_of(struct offload_storage *storage,
                                                    const struct offload_layers *layers);
 
 // Borrows the texts.
 struct object_store_settings offload_store_settings(const struct offload_settings *settings);
-// The store that new ledgers go to. RT_EACCESS: the operator does not permit it.
+// Returns the store that new ledgers go to. Fails with RT_EACCESS if the operator does not permit
+// it.
 rt_err offload_store_for(struct offload_storage *storage, const struct offload_settings *settings,
                          struct object_mark mark, struct object_store **store, struct rt_why *why);
 // Returns the store with these settings, for reads and deletions. The caller has checked them.

@@ -79,7 +79,7 @@ static bool is_deferral(rt_err err) {
 }
 
 // Returns the route whose error counts, or NULL. One success at the recorded place is enough. At
-// another place, only a store that is away is worth another try.
+// another place, only an unreachable store is worth a retry.
 static const struct offload_route *route_failed(const struct erasing *self) {
     const struct offload_route *failed = &self->routes[0].route;
     for (unsigned i = 0; i < self->route_count; i++) {
@@ -113,7 +113,8 @@ static void try_drop(struct erasing *self) {
 static void on_deleted(struct object_delete *delete, rt_err err) {
     struct route_erasing *own = rt_container_of(delete, struct route_erasing, delete);
     struct erasing *self = own->erasing;
-    // The usual rights for Pulsar do not include unfinished uploads. The objects go nevertheless.
+    // The permissions that Pulsar usually gets do not cover unfinished uploads, so the objects are
+    // deleted without them.
     if (delete->uploads && (err == RT_EACCESS || err == RT_EUNSUPPORTED)) {
         if (rt_log_allows(&self->storage->log, "offload"))
             rt_log_warn("offload", "unfinished uploads may stay ledger=%" PRId64 " err=%s: %s",
@@ -142,7 +143,8 @@ static void try_begun(struct rt_task *task) {
     try_drop(rt_container_of(task, struct erasing, task));
 }
 
-// `refusal`: the error of all routes; RT_OK: the objects may be deleted.
+// Deletes the objects on all routes if `refusal` is RT_OK. Otherwise all routes fail with that
+// error.
 static void routes_delete(struct erasing *self, rt_err refusal) {
     self->pending = 1;
     for (unsigned i = 0; i < self->route_count; i++) {
@@ -181,8 +183,8 @@ static void on_permit(struct offload_permit *permit, rt_err err) {
     meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
 }
 
-// A cut in which an attempt is unfinished has the ledger itself. So a standby needs no objects of
-// such an attempt, and a dead standby does not keep the next attempt from beginning.
+// An unfinished attempt is deleted without asking the standby: a cut in which it is unfinished has
+// the ledger itself. So a dead standby does not block the next attempt.
 static void objects_delete(struct erasing *self, void (*done)(struct erasing *self, rt_err err)) {
     struct offload_storage *storage = self->storage;
     self->done = done;
@@ -235,7 +237,7 @@ static void again_fire(struct rt_timer *timer) {
     objects_delete(rt_container_of(timer, struct erasing, again), on_left_deleted);
 }
 
-// The broker stops. A deletion that is under way ends by itself.
+// Called when the broker stops. A deletion that is under way ends by itself.
 static void leftover_stop(struct offload_leftover *leftover) {
     struct erasing *self = rt_container_of(leftover, struct erasing, leftover);
     if (rt_timer_is_armed(&self->again)) leftover_end(self, false);

@@ -75,8 +75,8 @@ void offload_tiered_cancel_open(struct managed_source_open *open) {
     rt_defer(search->storage->loop, &search->cancel);
 }
 
-// The heaviest error is the result. A ledger does not exist only if the recorded place says so, and
-// no other place that may have it has failed to tell.
+// Ranks errors; the highest rank becomes the result. A ledger counts as missing only if the
+// recorded place says so, and no other place that may have it has failed to answer.
 static int error_weight(const struct offload_route *route, rt_err err) {
     if (err == RT_ENOTFOUND) return route->is_recorded ? 2 : 1;
     if (!route->is_recorded) return err == RT_EINVAL ? 1 : 4;
@@ -99,7 +99,8 @@ static void route_failed(struct tiered *tiered, rt_err err) {
     search_drop(search);
 }
 
-// Without a fine index the ledger is read as Pulsar's are: as correctly, at a higher cost.
+// Decodes the fine index. Without one the ledger is read like one that Pulsar has offloaded: just
+// as correctly, but at a higher cost.
 static void fine_index_take(struct tiered *tiered) {
     const struct offload_object *object = &tiered->object;
     rt_err err = offload_fine_decode(&tiered->index, &tiered->arena, &tiered->fine);
@@ -137,7 +138,7 @@ static void object_look(struct tiered *tiered, const char *key,
     object_get(tiered->route.store, &tiered->get);
 }
 
-// Another place may have a copy that is still being made.
+// Checks the size of the data object, since another place may have a copy that is still incomplete.
 static void on_data(struct object_get *get, rt_err err) {
     struct tiered *tiered = rt_container_of(get, struct tiered, get);
     if (!err && get->object_size != tiered->index.data_size)

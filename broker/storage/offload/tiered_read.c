@@ -5,7 +5,8 @@
 #include "broker/forms/entry_facts.h"
 #include "broker/storage/offload/tiered_internal.h"
 
-// Without a fine index, this much of the way to an entry is fetched at once.
+// Without a fine index, the bytes that lead up to an entry are fetched in pieces of at most this
+// size.
 enum { WAY_BYTES_MAX = 8 << 20 };
 
 struct reading {
@@ -75,8 +76,8 @@ static uint64_t size_limit(const struct reading *self) {
     return read->size_max && read->size_max < chunk_size && size < chunk_size ? size : chunk_size;
 }
 
-// Ends at a mark. More than was asked for is fetched only to fill a small request, since the rest
-// may be evicted before the next read.
+// Returns the size to fetch, which ends at a mark. More than was asked for is fetched only to fill
+// a small request, since the rest may be evicted before the next read.
 static uint64_t size_by_marks(const struct reading *self, uint64_t offset) {
     const struct offload_fine_index *fine = &self->tiered->fine;
     const struct offload_place limit = {last_wanted(self), offset + size_limit(self)};
@@ -100,7 +101,8 @@ static uint64_t size_by_mean(const struct reading *self, struct offload_place fr
     return way < WAY_BYTES_MAX ? way + size : WAY_BYTES_MAX;
 }
 
-// `from` does not lie behind the first entry of the read.
+// Returns how many bytes to fetch from `from`, which must not lie after the first entry of the
+// read.
 static size_t size_wanted(const struct reading *self, struct offload_place from) {
     uint64_t left = self->tiered->object.size - from.offset;
     uint64_t size =
@@ -150,7 +152,8 @@ static bool has_checksum(struct rt_bytes payload) {
     return !proto_pulsar_entry_decode(payload, &entry) && entry.has_checksum;
 }
 
-// The cause may be a wrong length of the entry before, unless a checksum has proven it.
+// Handles a damaged header. Also drops the previous entry, whose wrong length may be the cause,
+// unless a checksum has verified it.
 static void header_corrupt(struct reading *self, const char *what) {
     struct ledger_read *read = self->read;
     if (read->count && !self->tiered->fine.has_checksums &&
@@ -198,8 +201,8 @@ static bool block_skip(struct reading *self) {
     return true;
 }
 
-// Readers skip an entry that cannot be decoded. Only the checksum of its mark can prove that it was
-// written like that.
+// Whether the entry is undamaged. Readers skip an entry that cannot be decoded, so such an entry
+// passes only if the checksum of its mark proves that it was written like that.
 static bool is_intact(const struct tiered *tiered, struct rt_bytes payload) {
     struct broker_entry_facts facts;
     if (!proto_pulsar_entry_decode(payload, &facts.parts) && facts.parts.has_checksum)
@@ -293,7 +296,7 @@ static void reading_run(struct reading *self) {
         if (self->at.entry > last) return reading_end(self, RT_OK);
         if (mark_verify(self) == STEP_OVER) return;
         uint64_t left = tiered->object.size - self->at.offset;
-        // Less than a header of padding may be left in front of the end of the last but one block.
+        // The padding at the end of the second to last block may be shorter than a header.
         if (left < sizeof(header)) return header_corrupt(self, "the end of the object");
         if (!offload_object_peek(&tiered->object, self->at.offset, sizeof(header), header))
             return range_need(self, self->at.offset, sizeof(header));
@@ -377,9 +380,9 @@ void offload_tiered_cancel_reads(struct managed_source *source) {
         offload_range_cancel(&rt_container_of(node, struct reading, link)->range);
 }
 
-// CHECKING THE LAST ENTRY. The way to it begins at the start of its block, or else of its row. If
-// it is long and has no checksums, only the end of the object is read. The entry ends there, too,
-// so its header is the one with its id and the right size.
+// CHECKING THE LAST ENTRY. The scan for it begins at the start of its block, or else of its row. If
+// that scan is long and has no checksums, only the end of the object is read. The entry ends there,
+// too, so its header is the one with its id and the right size.
 enum { SHORT_CHUNKS = 4 };  // a way that is read as a whole, since it shows any damage on it
 
 static bool last_is_there(const struct reading *self) {

@@ -24,8 +24,9 @@ struct offload_upload {
     const char *instance;      // identity of the cluster; "": none; borrowed
     struct offload_keys keys;
     uint64_t block_max;
-    // Errors that are not the store's: RT_ECORRUPT: the ledger has fewer entries; those of
-    // reading the ledger. After an error there may be objects or unfinished uploads under the keys.
+    // Besides the store's errors, `err` may be RT_ECORRUPT if the ledger has too few entries, or an
+    // error from reading the ledger. After an error there may be objects or unfinished uploads
+    // under the keys.
     void (*done)(struct offload_upload *upload, rt_err err);
     // ----
     struct rt_why why;

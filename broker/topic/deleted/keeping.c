@@ -69,7 +69,8 @@ struct broker_keeping {
     json_t *kept;
     struct broker_kept_name name;
     const char *queue_paths[BROKER_QUEUE_RECORDS];
-    // The deletions of the cursors, that of the log, and the creation, behind a check of the log.
+    // The transaction: a check of the log's record, the deletions of the cursors and of the log,
+    // and the creation of the kept record.
     struct meta_record_arguments *changes;
     size_t at, cursor_count;
     const struct rt_bytes *cursors;
@@ -94,7 +95,7 @@ static bool is_of_users(const struct broker_topic *topic) {
            !managed_ledger_is_shadow(topic->log);
 }
 
-// Returns NULL if nothing speaks against keeping the topic.
+// Returns why the topic cannot be kept, or NULL if it can.
 static const char *obstacle_of(const struct broker_topic *topic) {
     if (topic->err) return "it failed to load";
     if (broker_namespace_cluster(topic->name.space).size) return "its name has a cluster";
@@ -108,7 +109,8 @@ static void obstacle_log(const struct broker_topic *topic, const char *why) {
     rt_log_warn("broker", "a deleted topic is not kept topic=%s why=\"%s\"", topic->full, why);
 }
 
-// Such a mirror tells its offset by itself, and no coordinator knows which group its name means.
+// Whether this is a restored mirror whose group no coordinator can tell from its name. Such a
+// mirror reports its offset by itself.
 static bool awaits_its_group(const struct broker_subscription *mirror) {
     int64_t mark = 0;
     return broker_mirror_may_be_foreign(rt_bytes_of(mirror->name)) &&
@@ -124,7 +126,8 @@ static json_t *groups_of(const struct broker_topic *topic) {
     return groups;
 }
 
-// Also true if the table cannot tell.
+// Whether the topic may hold dead letters of other topics. Also true if the table of origins cannot
+// tell.
 static bool has_origins(const struct broker_topic *topic) {
     const struct broker_auth *auth = rules_of(topic->topics)->given.auth_of(topic->topics);
     const struct broker_origins *origins = NULL;
@@ -205,7 +208,8 @@ static void records_move(struct meta_record_op *op, rt_err err) {
     const struct rt_bytes path = rt_bytes_of(broker_kept_path(&self->name, &self->arena));
     const struct rt_bytes data = rt_arena_copy(&self->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
-    // The transaction of the return is larger than the record by the paths of the cursors.
+    // Allows only half the limit, since the transaction that restores the topic has the cursors'
+    // paths in addition to this record.
     if (data.size > meta_records_size_max(self->records, path) / 2)
         return keeping_refuse(self, "its records are too large");
     self->changes[self->cursor_count + 2] =
@@ -246,7 +250,8 @@ static void cursor_next(struct broker_keeping *self) {
     record_read(self, path, on_cursor);
 }
 
-// The deletion of an offloaded ledger must not depend on credentials that end with their policy.
+// Whether an offload policy has its own credentials. They end with that policy, so the deletion of
+// an offloaded ledger must not depend on them.
 static bool needs_credentials(const struct broker_keeping *self) {
     const json_t *policies = json_object_get(self->kept, "policies");
     const json_t *space = json_object_get(self->kept, "space");
@@ -310,7 +315,7 @@ static json_t *schema_json(const struct broker_schema *schema) {
                      broker_kept_encode(schema->definition), "properties", properties);
 }
 
-// A schema that cannot be read must neither prevent the deletion nor cost the messages.
+// If the schemas cannot be read, the topic is still deleted and its messages are still kept.
 static void on_schemas(struct broker_schema_op *op, rt_err err) {
     struct broker_keeping *self = rt_container_of(op, struct broker_keeping, schemas);
     json_t *schemas = err && err != RT_ENOTFOUND ? json_null() : json_array();
@@ -353,7 +358,8 @@ static void queue_read(struct broker_keeping *self) {
     record_read(self, self->queue_paths[0], on_declaration);
 }
 
-// Returns false after ending the keeping.
+// Stores the JSON object that was read under `key`. Returns false if it has ended the operation
+// instead.
 static bool object_take(struct broker_keeping *self, rt_err err, const char *key) {
     json_t *object = NULL;
     if (!err && !rt_json_parse(self->record.data, &object, NULL) && json_is_object(object))

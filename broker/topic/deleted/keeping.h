@@ -18,11 +18,12 @@ void broker_keeping_configure(struct broker_topics *topics, struct broker_keepin
 uint64_t broker_keeping_ms(const struct broker_topics *topics);  // 0: nothing is kept
 const struct broker_queue_records *broker_keeping_queues(const struct broker_topics *topics);
 
-// Before the topic closes: sets topic->keeping if the topic is worth keeping. Its cursors are then
-// stored instead of deleted.
+// Called before the topic closes. Sets topic->keeping if the topic is worth keeping; its cursors
+// are then stored instead of deleted.
 void broker_keeping_begin(struct broker_topic *topic);
-// After the cursors have closed. RT_OK: the topic's records are gone. RT_EUNSUPPORTED: it is not
-// kept after all, so the caller deletes its cursors and its log. RT_ELOCKED: another broker has it.
+// Called after the cursors have closed. With RT_OK the topic's records are gone. Fails with
+// RT_EUNSUPPORTED if it is not kept after all, so the caller deletes its cursors and its log, and
+// with RT_ELOCKED if another broker owns it.
 void broker_keeping_finish(struct broker_topic *topic, struct managed_op *op,
                            managed_op_done_fn *done);
 

@@ -24,7 +24,8 @@ static bool ack_one(struct broker_subscription *subscription, uint64_t ordinal,
                   : broker_acks_add(subscription->own, ordinal);
 }
 
-// Some messages of a batch were acknowledged. They no longer count as unacknowledged.
+// Called when some messages of a batch were acknowledged. Removes them from the unacknowledged
+// counts.
 static void batch_shrink(struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (!pending) return;
@@ -46,7 +47,7 @@ bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t 
     if (!is_done) return false;
     broker_place_update(subscription);
     broker_subscription_forget(subscription, ordinal);
-    // A limit of unacknowledged messages may have been reached.
+    // Wakes dispatch, which may have stopped at a limit of unacknowledged messages.
     broker_subscription_wake(subscription);
     return true;
 }
@@ -82,7 +83,7 @@ void broker_subscription_ack_upto(struct broker_subscription *subscription, uint
         (void)broker_acks_add_upto(subscription->own, ordinal);
     if (count) subscription->partial_acks += !ack_one(subscription, ordinal + 1, words, count);
     if (moves) broker_place_follow_mark(subscription);
-    // Dispatch tells the consumers of the end.
+    // Wakes dispatch, which tells the consumers that a terminated topic has ended.
     if (managed_ledger_stored(subscription->topic->log)->has_terminated)
         broker_subscription_wake(subscription);
 }

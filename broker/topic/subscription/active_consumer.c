@@ -20,9 +20,9 @@ void broker_consumer_insert(struct broker_subscription *subscription,
     rt_list_push_back(behind, &consumer->link);
 }
 
-// Returns the distance from the topic's point on a hash ring to the next point of the consumer,
-// which has a hundred. The consumer with the smallest distance is active. Pulsar spreads topics in
-// this way, and the tests of its clients expect it.
+// Returns the distance on a hash ring from the topic's point to the next of the consumer's hundred
+// points. The consumer with the smallest distance is active. Pulsar spreads topics in this way, and
+// the tests of its clients expect it.
 uint32_t broker_ring_distance(const struct broker_topic *topic, struct rt_bytes name) {
     enum { POINTS = 100 };
     uint32_t own = broker_key_hash(rt_bytes_of(topic->full)), nearest = UINT32_MAX;

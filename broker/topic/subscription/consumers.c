@@ -100,7 +100,8 @@ void broker_consumer_ready(struct broker_consumer *consumer) {
     struct broker_subscription *subscription = consumer->subscription;
     if (!subscription) return;
     broker_ready_consumers_offer(consumer);
-    // A dispatch that was requested earlier in this turn runs in the order of these calls, too.
+    // Requeues a dispatch that was requested earlier in this turn, so that dispatches run in the
+    // order of these calls.
     rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
     broker_subscription_wake(subscription);
 }

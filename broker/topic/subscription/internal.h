@@ -1,4 +1,5 @@
-// What the files that implement subscription.h share. Each calls only those named above it here.
+// What the files that implement subscription.h share. Each file calls only the files listed before
+// it here.
 #ifndef GEMINGA_BROKER_TOPIC_SUBSCRIPTION_INTERNAL_H
 #define GEMINGA_BROKER_TOPIC_SUBSCRIPTION_INTERNAL_H
 
@@ -33,7 +34,7 @@ void broker_consumer_give_back(struct broker_consumer *consumer, enum broker_ret
 void broker_consumer_insert(struct broker_subscription *subscription,
                             struct broker_consumer *consumer);
 uint32_t broker_ring_distance(const struct broker_topic *topic, struct rt_bytes name);
-// `joined` NULL: a consumer has left.
+// Chooses the active consumer after `joined` has joined, or with NULL after a consumer has left.
 void broker_active_update(struct broker_subscription *subscription, struct broker_consumer *joined);
 void broker_takeover_fire(struct rt_timer *timer);
 

@@ -8,7 +8,8 @@
 
 #define IDLE_NUMBER "geminga.mirrorIsIdle"
 
-// The group's coordinator repeats moves that a crash has undone, so they are stored seldom.
+// Moves of a mirror are stored rarely, since the group's coordinator repeats those that a crash has
+// undone.
 enum { WRITE_DELAY_MS = 60000 };
 
 static const int64_t *number_find(const struct managed_cursor *cursor, const char *name) {

@@ -5,12 +5,13 @@
 #include "broker/topic/topic.h"
 #include "proto/pulsar/metadata_fields.h"
 
-// Each change between merged and separate slots waits for acknowledgements. So the slots stay
-// merged for this many stored entries behind a batch with several keys, where more are likely.
+// The slots stay merged for this many stored entries after a batch with several keys, since more
+// such batches are likely, and each change between merged and separate slots waits for
+// acknowledgements.
 enum { MERGED_ENTRIES = 1000 };
-// A message that is never acknowledged must not stop the subscription. If the mark-delete position
-// stands still for this long, dispatch goes on with merged slots until it moves. Not with sticky
-// ranges, where a consumer would then take the messages of other ranges.
+// If the mark-delete position stands still for this long, dispatch goes on with merged slots until
+// it moves, so that a message that is never acknowledged does not stop the subscription. Not with
+// sticky ranges, where a consumer would then take the messages of other ranges.
 enum { SEPARATING_MS = 30000 };
 
 static bool is_trusted(const struct broker_topic *topic, uint64_t ordinal) {
@@ -56,7 +57,8 @@ static bool is_encrypted(struct rt_bytes entry, struct broker_entry_messages *sc
     return !broker_entry_messages_read(scratch, entry) && scratch->is_encrypted;
 }
 
-// A piece shows that the topic has begun to split, so the ranges of consumers can hold again.
+// Whether the slots stay merged for this entry. With sticky ranges a piece ends the merge: it shows
+// that the topic has begun to split batches, so the consumers' ranges can apply again.
 static bool stays_merged(const struct broker_keys *keys, const struct managed_entry *entry,
                          const struct broker_entry_facts *facts,
                          struct broker_entry_messages *scratch) {

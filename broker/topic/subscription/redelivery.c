@@ -3,8 +3,8 @@
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 
-// Maximum number of entries whose redeliveries are counted, for all subscriptions of a loop; beyond
-// it each still has a few. Others are sent with a count of 0.
+// Maximum number of entries whose redeliveries are counted, for all subscriptions of a loop. Beyond
+// it each subscription may still count OWN_REDELIVERIES. Other entries are sent with a count of 0.
 enum { REDELIVERIES_MAX = 1 << 20, OWN_REDELIVERIES = 1000 };
 
 // PENDING ENTRIES AND COUNTS
@@ -89,7 +89,7 @@ static void entry_give_back(struct broker_subscription *subscription,
         (void)broker_ordinal_set_add(&subscription->again, ordinal);
 }
 
-// Some clients name only one chunk when they return a message.
+// Takes back all chunks of a message, since some clients name only one chunk when they return it.
 static void chunks_give_back(struct broker_subscription *subscription,
                              struct broker_chunked_message *message, enum broker_return cause) {
     message->holds++;

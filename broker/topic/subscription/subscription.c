@@ -10,7 +10,8 @@
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/subscription/internal.h"
 
-// Messages of a batch. An entry that claims to have more is delivered whole after a seek into it.
+// The most messages of a batch. An entry that claims to have more is delivered whole after a seek
+// into it.
 enum { BATCH_MAX = 1 << 16 };
 
 // CREATION AND STATE
@@ -34,7 +35,7 @@ static void throttle_fire(struct rt_timer *timer) {
     broker_subscription_wake(rt_container_of(timer, struct broker_subscription, throttle));
 }
 
-// With its cursor, and the copies of its name.
+// Returns the memory of a subscription, including its cursor and the copies of its name.
 static size_t resident_size(const struct broker_subscription *subscription) {
     return sizeof(*subscription) + 1024 + 3 * strlen(subscription->name);
 }
@@ -95,7 +96,8 @@ void broker_subscription_free(struct broker_subscription *subscription) {
 
 // SEEKS
 
-// The queue may open again only after other entries were acknowledged, so no count would show it.
+// Flags a queue's cursor if a reset brings acknowledged entries back. No count would show that,
+// since the queue may be reopened only after other entries were acknowledged.
 static void queue_rewind_note(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     int64_t flags = 0;
@@ -107,7 +109,8 @@ static void queue_rewind_note(struct broker_subscription *subscription, uint64_t
 
 void broker_subscription_reset(struct broker_subscription *subscription, uint64_t done) {
     const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
-    // There are some if it was deleted and created again since the caller disconnected them.
+    // The subscription has consumers if it was deleted and created again since the caller
+    // disconnected them.
     broker_subscription_disconnect(subscription);
     if (subscription->cursor) queue_rewind_note(subscription, done);
     if (subscription->cursor)

@@ -15,7 +15,7 @@
 
 extern const struct broker_part_kind broker_part_unclaimed;
 
-// Ordinals. Empty unless `before` is below `last`.
+// A range of ordinals. Empty unless `before` is below `last`.
 struct range {
     uint64_t before, last;
 };
@@ -25,8 +25,9 @@ struct record {
     uint64_t had;        // counts while the topic has no subscription
 };
 
-// A topic has this part if one of the broker's own producers (broker/names/internal_clients.h) is
-// the first to write after a load. Their protocol lets a message without a receiver end.
+// A topic has this feature state if one of the broker's own producers
+// (broker/names/internal_clients.h) is the first to write after a load. Their protocol allows
+// dropping a message that has no receiver.
 struct own_writes {
     struct broker_part part;
     uint64_t before;  // all entries behind it are theirs; UINT64_MAX: another producer has come
@@ -77,7 +78,7 @@ static bool ordinal_take(const struct broker_topic *topic, struct rt_bytes *text
     return true;
 }
 
-// A damaged one stands for the whole log.
+// Loads the record from the topic's property. If it is damaged, the whole log counts as unclaimed.
 static struct record record_load(const struct broker_topic *topic) {
     struct rt_bytes text = managed_ledger_property(topic->log, PROPERTY);
     struct record record = {0};
@@ -126,7 +127,8 @@ static void record_save(struct broker_topic *topic, struct record record,
 
 // WHAT IS KEPT
 
-// Cuts off what is trimmed or too old. A ledger is as old as its closing, as for any retention.
+// Returns the range without its trimmed or expired entries. A ledger's age counts from its closing,
+// as for any retention.
 static struct range unexpired(const struct broker_topic *topic, struct range range) {
     range.before = most(range.before, broker_ledger_list_first(managed_ledger_spans(topic->log)));
     if (is_empty(range)) return range;
@@ -139,7 +141,7 @@ static struct range unexpired(const struct broker_topic *topic, struct range ran
     return range;
 }
 
-// The entries that were stored since the topic has no subscription.
+// Returns the entries that were stored since the topic was left without a subscription.
 static struct range late_range(const struct broker_topic *topic, const struct record *record) {
     if (is_subscribed(topic, NULL)) return (struct range){0};
     const struct broker_part *part = broker_part_of(topic, &broker_part_unclaimed);
@@ -166,7 +168,8 @@ static bool is_followed(const struct broker_topic *topic, struct rt_bytes subscr
            !broker_subscription_is_reserved(topic->topics, subscription);
 }
 
-// There is one early range, so it also takes in what earlier subscriptions had since it began.
+// Records the unclaimed entries before a first subscription begins. There is only one early range,
+// so it grows to include what earlier subscriptions have had since it began.
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
                                  struct broker_cursor_change *change) {
     if (!is_followed(topic, subscription)) return;

@@ -52,8 +52,8 @@ static void claim_encode(struct meta_log *log) {
     log->claim_file.part = RT_BYTES(log->claim_file.bytes, META_HARD_CONTENT_SIZE);
 }
 
-// A file system that copies on write needs space even to overwrite. An older claim does no harm.
-// A handle takes no write after a failed one, so the file is opened again.
+// Ignores RT_ENOSPACE: a copy-on-write file system needs space even to overwrite, and an older
+// claim does no harm. Reopens the file, since a handle accepts no write after a failed one.
 static rt_err failure_of(struct meta_log *log, rt_err err) {
     struct rt_file *failed = log->claim_file.file, *fresh;
     if (err != RT_ENOSPACE) return err;

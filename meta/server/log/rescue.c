@@ -1,5 +1,5 @@
-// Reads what is left of a damaged log. Each batch can be verified by itself, so the entries behind
-// a hole can be read, too.
+// Reads what is left of a damaged log. Each batch can be verified by itself, so the entries after a
+// hole can be read, too.
 #include "meta/server/log/log_internal.h"
 #include "meta/server/log/manifest.h"
 

@@ -1,5 +1,6 @@
-// The list of complete snapshots: adding, finding, and deleting old ones. Also what the other files
-// of the snapshots end with: publishing a complete directory, and closing when no job runs.
+// The list of complete snapshots: adding, finding, and deleting old ones. Also the final steps that
+// the other snapshot source files share: publishing a complete directory, and closing when no job
+// runs.
 #include "meta/server/log/snapshots_internal.h"
 
 #include <stdio.h>

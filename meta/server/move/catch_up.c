@@ -1,4 +1,4 @@
-// Loads a snapshot of ZooKeeper into the copy, and replays the logs behind it.
+// Loads a snapshot of ZooKeeper into the copy, and replays the logs that follow it.
 #include <inttypes.h>
 
 #include "meta/server/move/copy.h"
@@ -94,8 +94,8 @@ static rt_err snapshot_load(struct meta_copy *copy, const struct meta_zk_file *f
     return err;
 }
 
-// A server that is killed while it writes a snapshot leaves an incomplete one. An older one serves
-// as well if the logs go back to it, which the replay finds out.
+// Loads the newest intact snapshot, since a server that is killed while it writes one leaves it
+// incomplete. An older one serves as well if the logs go back to it, which the replay finds out.
 static rt_err newest_snapshot_load(struct meta_copy *copy, const struct meta_zk_files *files,
                                    struct rt_why *why) {
     if (!files->snapshots.count)

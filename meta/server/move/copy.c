@@ -98,7 +98,7 @@ rt_err meta_copy_flush_now(struct meta_copy *copy, struct rt_why *why) {
     rt_err err = is_full ? meta_store_flush_now(copy->store) : meta_store_failure(copy->store);
     rt_arena_clear(&copy->arena);
     if (!err) return RT_OK;
-    // RT_ECORRUPT would blame the files that are being read.
+    // Reports RT_ECORRUPT as RT_EIO, since it would blame the source files that are being read.
     return rt_why_set(why, err == RT_ECORRUPT ? RT_EIO : err, "writing to %s: %s", copy->directory,
                       rt_err_text(err));
 }

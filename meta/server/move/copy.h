@@ -12,8 +12,8 @@
 #include "meta/server/tree/store.h"
 #include "proto/zookeeper/zookeeper_txn.h"
 
-// The stored ACL of a node whose list is newer than the table of its snapshot: it has no entries.
-// The transaction that brought the list replaces it.
+// Placeholder ACL, without entries, for a node whose ACL is newer than the table in its snapshot.
+// The transaction that set the ACL replaces it.
 #define META_COPY_UNKNOWN_ACL RT_BYTES_LITERAL("\0\0")
 
 enum meta_digest_verdict { META_DIGEST_UNKNOWN, META_DIGEST_EQUAL, META_DIGEST_DIFFERENT };
@@ -50,14 +50,15 @@ void meta_copy_close_now(struct meta_copy *copy);
 
 // CHANGES. The store remembers a failure of the disk; meta_copy_flush_now() returns it.
 
-// Adds a node and counts it in `children` of its parent. RT_ECORRUPT: it exists, or has no parent.
+// Adds a node and counts it in `children` of its parent. Fails with RT_ECORRUPT if it exists, or
+// has no parent.
 rt_err meta_copy_add(struct meta_copy *copy, struct rt_bytes path, const struct meta_znode *node);
 // Replaces a node. `node` may borrow from the store.
 void meta_copy_put(struct meta_copy *copy, struct rt_bytes path, const struct meta_znode *node);
 void meta_copy_add_session(struct meta_copy *copy, int64_t id, int32_t timeout_ms);
-// RT_ETOOBIG: an ACL is larger than the store allows.
+// Applies a transaction. Fails with RT_ETOOBIG if an ACL is larger than the store allows.
 rt_err meta_copy_apply(struct meta_copy *copy, const struct proto_zk_txn *txn, struct rt_why *why);
-// Writes the changes if they have filled their buffer. Call it after each one.
+// Writes the changes if they have filled their buffer. Call it after each change.
 rt_err meta_copy_flush_now(struct meta_copy *copy, struct rt_why *why);
 // Notes ZooKeeper's digest of the tree at copy->state.zxid.
 void meta_copy_compare_digest(struct meta_copy *copy, int32_t version, uint64_t digest);

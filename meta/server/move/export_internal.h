@@ -19,7 +19,8 @@ struct export_member {
     struct rt_arena arena;
 };
 
-// RT_ECORRUPT: the member is damaged or has no entry. Close it also after an error.
+// Opens the member; close it even after an error. Fails with RT_ECORRUPT if it is damaged or has no
+// entry.
 rt_err export_member_open_now(struct export_member *member, struct rt_why *why);
 void export_member_close_now(struct export_member *member);
 // Makes a new store at `path` with the state after the last entry.

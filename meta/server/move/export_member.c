@@ -11,7 +11,7 @@ static const char *path_in(struct export_member *member, const char *name) {
     return rt_arena_print(&member->arena, "%s/%s", member->data_dir, name);
 }
 
-// As the only member, the log refuses damage instead of preparing a repair.
+// Opens the log as if of the only member, so that it refuses damage instead of preparing a repair.
 static rt_err log_open(struct export_member *member, struct meta_log_found *found,
                        struct rt_why *why) {
     const struct meta_log_options options = {.directory = path_in(member, "log"),
@@ -56,8 +56,8 @@ struct reading {
     struct meta_store *store;
 };
 
-// A crash while a snapshot is installed leaves a log that does not contain its position. The
-// server drops such a log.
+// Ignores a log that does not contain the snapshot's position, as a crash during the snapshot's
+// installation leaves it. The server drops such a log, too.
 static rt_err entries_survey(struct meta_log_replay *replay, const struct raft_entry *entries,
                              size_t count, struct rt_why *why) {
     struct export_member *member = rt_container_of(replay, struct reading, replay)->member;

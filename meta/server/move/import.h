@@ -55,17 +55,18 @@ struct meta_import_result {
     struct meta_store_totals totals;
 };
 
-// Changes nothing. RT_EEXIST: as below.
+// Checks the options, and changes nothing. Fails with RT_EEXIST as meta_import_open_now does.
 rt_err meta_import_check_now(struct rt_machine *machine, const struct meta_import_options *options,
                              struct rt_why *why);
-// RT_ELOCKED: another import is open. RT_EEXIST: the directory has data that a server has used.
+// Fails with RT_ELOCKED if another import is open, and with RT_EEXIST if the directory has data
+// that a server has used.
 rt_err meta_import_open_now(struct rt_machine *machine, const struct meta_import_options *options,
                             struct meta_import **import, struct rt_why *why);
 // Keeps an unfinished copy for the next import.
 void meta_import_close_now(struct meta_import *import);
 
-// Applies what the first source has stored since the last call. RT_ECANCELED: another process has
-// called meta_import_interrupt_now(); close the import.
+// Applies what the first source has stored since the last call. Fails with RT_ECANCELED if another
+// process has called meta_import_interrupt_now(); then close the import.
 rt_err meta_import_follow_now(struct meta_import *import, int64_t *zxid, struct rt_why *why);
 rt_err meta_import_interrupt_now(struct rt_machine *machine, const char *data_dir,
                                  struct rt_why *why);

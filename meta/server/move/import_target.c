@@ -44,7 +44,8 @@ struct owners {
     int64_t session;
 };
 
-// Faults of ZooKeeper can leave an ephemeral node without its session. It gets one that expires.
+// Faults of ZooKeeper can leave an ephemeral node without its session. Such a node gets a session
+// that expires.
 static bool owner_ensure(struct meta_scan *scan, struct rt_bytes path) {
     struct owners *owners = rt_container_of(scan, struct owners, scan);
     (void)path;

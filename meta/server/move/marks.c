@@ -27,7 +27,7 @@ void meta_mark_end_print(const struct meta_zk_dirs *dirs, const struct meta_zk_e
                  end->offset, dirs->data_dir, dirs->log_dir);
 }
 
-// Ends the text at the separator, and moves behind it.
+// Ends the text at the separator, and moves past it.
 static char *field_cut(char **text, const char *separator) {
     char *field = *text;
     *text += strcspn(field, separator);
@@ -83,8 +83,8 @@ static rt_err imported_check(struct rt_machine *machine, const char *data_dir, s
     return err;
 }
 
-// The data of an earlier import were moved away. With its mark left, the next start would refuse
-// the data that the server gets from its cluster.
+// Removes the mark of an earlier import whose data were moved away. With the mark left, the next
+// start would refuse the data that the server gets from its cluster.
 static rt_err imported_remove(struct rt_machine *machine, const char *data_dir,
                               struct rt_why *why) {
     char *path = meta_path(data_dir, META_MARK_IMPORTED);

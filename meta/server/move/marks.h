@@ -15,8 +15,8 @@
 #define META_MARK_EXPORTED "EXPORTED"
 
 // Decides whether a server may start. A server without data beside ZooKeeper's snapshots must not
-// found a cluster, whose empty tree clients would take for theirs: it is refused if it is alone,
-// and otherwise *may_found is cleared. The file "initialize" overrides that.
+// found a cluster, since clients would take its empty tree for theirs. It is refused if it is
+// alone, and otherwise *may_found is cleared. The file "initialize" overrides that.
 rt_err meta_marks_check_now(struct rt_machine *machine, const char *data_dir, bool is_alone,
                             bool *may_found, struct rt_why *why);
 

@@ -31,7 +31,7 @@ struct meta_zk_files {
     uint64_t id;  // from the file myid; 0: unknown
 };
 
-// The result lies in the arena. RT_ENOTFOUND: a directory does not exist.
+// Lists a server's files into the arena. Fails with RT_ENOTFOUND if a directory does not exist.
 rt_err meta_zk_files_list_now(struct rt_machine *machine, const struct meta_zk_dirs *dirs,
                               struct rt_arena *arena, struct meta_zk_files *files,
                               struct rt_why *why);

@@ -99,7 +99,7 @@ rt_err meta_zk_log_next_now(struct meta_zk_log *log, struct proto_zk_txn *txn, s
     return RT_OK;
 }
 
-// RT_EAGAIN: no valid record begins behind log->offset.
+// Searches for a valid record that begins after log->offset. Returns RT_EAGAIN if there is none.
 static rt_err later_record_find(struct meta_zk_log *log) {
     for (uint64_t offset = log->offset + 1;; offset++) {
         struct rt_bytes bytes;

@@ -17,7 +17,8 @@ struct meta_zk_log {
 rt_err meta_zk_log_open_now(struct meta_zk_log *log, struct rt_machine *machine, const char *path,
                             struct rt_why *why);
 void meta_zk_log_close_now(struct meta_zk_log *log);
-// The transaction is borrowed until the next call. RT_EAGAIN: no complete record follows.
+// Reads the next transaction, borrowed until the next call. Returns RT_EAGAIN if no complete record
+// follows.
 rt_err meta_zk_log_next_now(struct meta_zk_log *log, struct proto_zk_txn *txn, struct rt_why *why);
 // After RT_EAGAIN: reads the rest of the file. An interrupted write is the last one, so a valid
 // record there means that the log is damaged (RT_ECORRUPT).

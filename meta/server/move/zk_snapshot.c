@@ -7,7 +7,7 @@
 
 enum { PIECE_SIZE = 256 << 10, ITEM_SIZE_MAX = 64 << 20 };
 
-// Bytes that were read or expanded, of which `unused` is the end.
+// Bytes that were read or decompressed; `unused` is their tail that is not consumed yet.
 struct queue {
     struct rt_buf buf;
     struct rt_bytes unused;
@@ -21,7 +21,7 @@ struct reading {
     struct queue packed, plain;
 };
 
-// Moves the unused bytes to the start of the buffer, and makes room behind them.
+// Moves the unused bytes to the start of the buffer, and reserves `size` bytes after them.
 static uint8_t *queue_reserve(struct queue *queue, size_t size) {
     if (queue->unused.size) memmove(queue->buf.data, queue->unused.data, queue->unused.size);
     queue->buf.size = queue->unused.size;

@@ -111,7 +111,7 @@ static bool compare(struct meta_replica *replica, struct peer_digest *peer) {
     if (peer->differs && !differed)
         rt_log_error("meta", "another member has a different tree peer=%" PRIu64 " index=%" PRIu64,
                      peer->id, told.index);
-    // Once is not enough: the peer's confirmation may be older than its own damage.
+    // One mismatch is not enough: the peer's confirmation may be older than its own damage.
     return !(peer->differs && differed && told.is_confirmed && !is_confirmed(replica));
 }
 

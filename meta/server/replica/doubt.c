@@ -87,7 +87,8 @@ rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why) {
     return replica_file_remove_now(replica, META_DOUBT_NAME, why);
 }
 
-// The doubt asks for this until it is complete, so it may be interrupted anywhere.
+// Sets the data aside. The stored doubt requests this until it is complete, so it may be
+// interrupted anywhere.
 rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why) {
     assert(replica->doubt.discards && !replica->log && !replica->snapshots);
     if (replica->store) meta_store_close_files_now(replica->store);
@@ -158,7 +159,8 @@ void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_mes
     hearing->last = replica_later_of(hearing->last, (struct raft_position){1, message->term});
 }
 
-// A joining server may have the line of only one member.
+// Whether all other voters have been heard. A joining server needs two, since it may have the
+// server line of only one member.
 static bool has_heard_all(const struct meta_replica *replica) {
     unsigned others = 0;
     for (unsigned i = 0; i < replica->options.member_count; i++) {
@@ -172,8 +174,9 @@ static bool has_heard_all(const struct meta_replica *replica) {
     return others >= (replica->is_joining ? 2u : 1u);
 }
 
-// A newcomer has forgotten nothing. But until it has entries, only the file tells its next start
-// that the cluster has a history. The terms in hellos are no bound: no entry may have them.
+// Admits a newcomer, which has forgotten nothing. Until it has entries, only the file RECOVERING
+// tells its next start that the cluster has a history. The terms in hellos are not used as the
+// bound, since there may be no entry with them.
 static rt_err newcomer_admit_now(struct meta_replica *replica, struct rt_why *why) {
     const struct replica_doubt next = {.is_bounded = true,
                                        .term = RAFT_FIRST_TERM,

@@ -13,7 +13,8 @@
 #define META_CLAIM_NAME "CLAIM"       // meta/server/log/claim_file.c
 #define META_DOUBT_NAME "RECOVERING"  // doubt.c
 #define META_PEERS_NAME "PEERS"       // progress.c
-// Made by an operator: the next start of a single server accepts a loss of data (starting.c).
+// A file that an operator creates: the next start of a single server then accepts a loss of data
+// (starting.c).
 #define META_SALVAGE_NAME "SALVAGE"
 
 struct meta_identity {

@@ -37,7 +37,7 @@ static struct raft_position last_known(const struct meta_replica *replica) {
                                                                                  : status.term};
 }
 
-// A vote is no history, even if it is forgotten.
+// A vote does not count as history, even one that this member may have forgotten.
 bool replica_has_no_history(const struct meta_replica *replica) {
     const struct replica_doubt *doubt = &replica->doubt;
     bool may_lack_entries = doubt->term && (!doubt->is_bounded || doubt->last.index);
@@ -70,9 +70,9 @@ static bool certifies_line(const struct rt_conn *conn, const char *member_addres
            !rt_address_parse(url, &address, NULL) && rt_conn_certifies_host(conn, address.host);
 }
 
-// The address in a hello is only the peer's claim, so the server lines that this member knows
-// decide. A peer that was added while this member was away has none: it needs a certificate that is
-// valid for another member, too.
+// Checks a peer's certificate against the server lines that this member knows, since the address in
+// a hello is only the peer's claim. A peer that was added while this member was away has no line:
+// it needs a certificate that is valid for another member, too.
 static bool is_certified(struct meta_peers_events *events, uint64_t peer,
                          const struct rt_conn *conn) {
     const struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
@@ -166,8 +166,9 @@ static rt_err receive_progress(struct meta_replica *replica, uint64_t from, stru
     return RT_OK;
 }
 
-// A heartbeat commits only entries that this node has acknowledged. So a leader of any version
-// reveals an older copy of the data, also one that is too recent for progress.c.
+// Detects that this node's data is an older copy: a heartbeat commits only entries that this node
+// has acknowledged. That works with a leader of any version, even for a copy that is too recent for
+// progress.c.
 static void heartbeat_check(struct meta_replica *replica, const struct raft_message *message) {
     uint64_t commit = message->heartbeat.commit;
     if (!replica->raft || replica->doubt.is_raised) return;
@@ -243,7 +244,7 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
     rt_err err = RT_OK;
     if (replica->closing || replica->failing) return RT_OK;
     if (frame.data[0] == META_PEER_HELLO) return receive_hello(replica, from, frame);
-    // It may have connected before this node knew its cluster.
+    // The peer may have connected before this node knew its cluster.
     if (replica_is_foreign(replica, from)) return RT_EPROTO;
     if (frame.data[0] == META_PEER_RAFT && replica->log) return receive_raft(replica, from, body);
     if (frame.data[0] == META_PEER_PROGRESS) return receive_progress(replica, from, frame);

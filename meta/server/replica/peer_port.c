@@ -21,7 +21,8 @@ static void host_set(char url[URL_SIZE], const char *scheme, const char *host) {
              port);
 }
 
-// A member behind address translation has an address that it cannot listen on. It listens on all.
+// A member behind address translation cannot listen on its own address, so it listens on all
+// addresses.
 rt_err replica_peers_open(struct meta_replica *replica, struct rt_why *why) {
     const struct meta_replica_options *options = &replica->options;
     const struct meta_member *member = own_member(replica);

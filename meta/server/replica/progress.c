@@ -153,7 +153,7 @@ void replica_progress_note(struct meta_replica *replica, uint64_t id,
     progress->is_changed = true;
 }
 
-// The id of a removed member may be given to a new server.
+// Forgets the progress of removed members, since their ids may be given to new servers.
 static void removed_forget(struct replica_progress *progress, const struct raft_config *config) {
     for (unsigned i = progress->count; i-- > 0;) {
         if (raft_config_is_member(config, progress->peers[i].id)) continue;
@@ -178,7 +178,8 @@ static bool lacks_applied(const struct meta_replica *replica, struct raft_positi
     return false;
 }
 
-// A member that has the entry leaves the refusal to the Raft core.
+// Whether to drop an election message because a log lacks an entry that a peer has applied. A
+// member that has the entry leaves the refusal to the Raft core.
 bool replica_progress_vetoes(const struct meta_replica *replica,
                              const struct raft_message *message) {
     bool asks = message->kind == RAFT_PRE_VOTE || message->kind == RAFT_VOTE;
@@ -187,7 +188,8 @@ bool replica_progress_vetoes(const struct meta_replica *replica,
     return asks ? lacks_applied(replica, message->vote.last) : message->vote_reply.granted;
 }
 
-// A member that merely lags finds its leader sooner.
+// Whether this member lacks applied entries and has had no leader for TIMEOUT_MS. One that merely
+// lags finds its leader sooner.
 static bool is_stalled(const struct meta_replica *replica, uint64_t now) {
     uint64_t since = replica->leaderless_ns;
     return replica->raft && since && now >= since + TIMEOUT_MS * RT_NS_PER_MS &&

@@ -64,7 +64,8 @@ bool meta_replica_snapshot(struct meta_replica *replica) {
     return replica->snapshotting;
 }
 
-// A snapshot writes the store's recent changes, which must fit.
+// Takes a snapshot to free disk space, if the store's recent changes, which a snapshot writes,
+// still fit.
 void replica_space_free(struct meta_replica *replica) {
     enum { MARGIN_BYTES = 1 << 20 };
     if (!replica->is_short_of_space) return;

@@ -98,7 +98,8 @@ static rt_err store_replace(struct meta_replica *replica, const struct opened *o
     return err ? err : store_try(replica, why);
 }
 
-// A store that cannot be read twice counts as damaged. A damaged list of its files is RT_EINVAL.
+// A store that fails to be read twice counts as damaged. A damaged list of its files gives
+// RT_EINVAL.
 static rt_err store_open(struct meta_replica *replica, const struct opened *opened,
                          struct rt_why *why) {
     rt_err err = store_try(replica, why);
@@ -158,8 +159,8 @@ static bool is_tree_of_one(struct meta_replica *replica) {
     return members && !members->data.size;
 }
 
-// Lets the store stand for all entries that it has applied. A snapshot also needs the members; only
-// a cluster of one knows them without the log.
+// Turns the store into a snapshot of all entries that it has applied. A snapshot also needs the
+// members; only a cluster of one knows them without the log.
 static rt_err store_to_snapshot(struct meta_replica *replica, struct opened *opened,
                                 struct rt_why *why) {
     struct meta_snapshots_found *snapshot = &opened->snapshot;
@@ -298,8 +299,8 @@ static rt_err member_files_open(struct meta_replica *replica, struct opened *ope
         replica_report(replica, RT_DAMAGE_FOUND, "the end of the log is lost");
         return replica_doubt_raise_now(replica, doubt, why);
     }
-    // Either the first start was interrupted, or all files but IDENTITY are lost. With a term, it
-    // tells empty peers that the cluster may have data.
+    // Either the first start was interrupted, or all files but IDENTITY are lost. The doubt gets a
+    // term, which tells empty peers that the cluster may have data.
     bool is_empty = opened->log.is_new && !doubt.last.index;
     if (!is_empty || !replica->had_identity || replica->doubt.is_raised) return RT_OK;
     doubt.term = RAFT_FIRST_TERM;
@@ -428,7 +429,7 @@ static rt_err files_begin_anew(struct meta_replica *replica, struct opened *open
     return err ? err : files_open(replica, opened, why);
 }
 
-// A failed read may pass. One that fails again at the same place counts as damage.
+// A read error may be transient. One that recurs at the same place counts as damage.
 static rt_err files_repair(struct meta_replica *replica, struct opened *opened,
                            struct rt_why *why) {
     rt_err err = files_open(replica, opened, why);

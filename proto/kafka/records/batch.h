@@ -48,8 +48,8 @@ struct proto_kafka_batch {
     uint32_t records_crc;
 };
 
-// Removes the first batch from `rest`, and reads only its head. RT_EUNSUPPORTED: it has another
-// magic. RT_ECORRUPT: it is cut short.
+// Removes the first batch from `rest`, and reads only its head. Fails with RT_EUNSUPPORTED if it
+// has another magic, and with RT_ECORRUPT if it is cut short.
 rt_err proto_kafka_batch_decode(struct rt_bytes *rest, struct proto_kafka_batch *batch);
 bool proto_kafka_batch_is_intact(const struct proto_kafka_batch *batch);
 // Writes the bytes in front of the records.
@@ -70,8 +70,8 @@ void proto_kafka_gap_batch_encode(int64_t last_offset, bool is_marker, struct rt
 
 // Appends one uncompressed batch to a buffer.
 struct proto_kafka_builder {
-    // Has no producer at first. Until the end the caller may change the fields of the producer
-    // and the attributes, and raise last_offset_delta.
+    // The batch has no producer at first. Until proto_kafka_builder_end the caller may change the
+    // fields of the producer and the attributes, and raise last_offset_delta.
     struct proto_kafka_batch batch;
     struct rt_buf *out;
     size_t start;

@@ -242,7 +242,7 @@ static unsigned newcomers_max(const struct rt_nng_options *options) {
     return options->peers_max > NEWCOMERS_MIN ? options->peers_max : NEWCOMERS_MIN;
 }
 
-// The oldest newcomer makes room, so that silent connections keep no client out.
+// At the limit, the oldest newcomer is dropped, so that silent connections keep no client out.
 static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
                         struct rt_incoming *incoming) {
     static const struct real_nng_relay_events events = {on_greeting, on_head, on_ended};

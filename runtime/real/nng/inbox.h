@@ -17,8 +17,9 @@ struct real_nng_inbox {
     uint32_t sender;  // what rt_nng_hold returns
     bool is_held;     // the first message was held; belongs to the loop
     void (*on_delivered)(struct real_nng_inbox *inbox);  // ends each task, and may free the inbox
-    // A message has had its turn: the peer has announced it with `size`. Its connection has the id
-    // `pipe` in the library if the socket is REP. It is freed next, unless `is_held` is set.
+    // Called after a message was handled. `size` is what its peer has announced, and with REP
+    // `pipe` is the library's id of its connection. The message is freed next, unless `is_held` is
+    // set.
     void (*on_message)(struct real_nng_inbox *inbox, uint32_t pipe, size_t size);
     struct rt_task deliver;
 

@@ -47,7 +47,8 @@ static void charge_update(struct real_nng_relay *relay) {
     if (bytes != relay->charge.bytes) rt_charge_set(&relay->charge, budget_of(relay), bytes);
 }
 
-// The time of a message does not count while the peer is not read.
+// Resumes reading, and restarts the message's timeout, which does not count while the peer is not
+// read.
 static void peer_resume(struct real_nng_relay *relay) {
     if (relay->keeps_header || rt_conn_is_full(&relay->library.conn)) return;
     relay->message_since_ns = rt_loop_now(relay->peer.conn.loop);
@@ -97,7 +98,8 @@ static void header_offer(struct real_nng_relay *relay) {
     if (relay->is_logged_in ? is_small || !rt_budget_is_tight(budget_of(relay))
                             : is_small && !relay->undelivered_bytes)
         return header_pass(relay);
-    // A reservation is granted whatever its size, and `message_size_max` may exceed the memory.
+    // Refuses a huge message here, since a reservation is granted whatever its size, and
+    // `message_size_max` may exceed the memory.
     if (!relay->is_logged_in && !relay->undelivered_bytes &&
         bytes > rt_budget_room(budget_of(relay)) / 4)
         return rt_conn_close(&relay->peer.conn, RT_ETOOBIG);
@@ -168,7 +170,8 @@ static void header_take(struct real_nng_relay *relay, struct rt_bytes header) {
     header_offer(relay);
 }
 
-// A peer with valid credentials then does not wait for room among peers that have none.
+// Offers the head of a large message for a login, so that a peer with valid credentials does not
+// wait for memory among peers that have none.
 static void head_take(struct real_nng_relay *relay, struct rt_bytes head) {
     rt_buf_append(&relay->head, head);
     relay->awaits_head = false;
@@ -273,8 +276,9 @@ void real_nng_relay_fini(struct real_nng_relay *relay) {
 
 // OPENING
 
-// The library need not read, since a held message may wait. Nor need a subscriber, whose messages
-// are shared and limited. The budget stops no side within a message, whose room is charged already.
+// The library may stall, since a held message may wait. So may a subscriber, whose messages are
+// shared and limited. The budget stops neither side within a message, whose memory is charged
+// already.
 static void side_open(struct real_nng_relay *relay, struct real_nng_side *side,
                       struct rt_incoming *incoming, bool may_stall) {
     static const struct rt_conn_events events = {

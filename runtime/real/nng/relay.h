@@ -26,7 +26,8 @@ struct real_nng_relay;
 struct real_nng_relay_events {
     // The peer has finished the handshake of TLS, if any, and has sent `greeting`.
     void (*on_greeting)(struct real_nng_relay *relay);
-    // The beginning of a large message of a peer that has not logged in, which it may do here.
+    // Called with the beginning of a large message from a peer that has not logged in. The peer may
+    // be logged in here.
     void (*on_head)(struct real_nng_relay *relay, struct rt_bytes head);
     void (*on_ended)(struct real_nng_relay *relay);  // the last callback
 };
@@ -60,16 +61,16 @@ struct real_nng_relay {
     struct rt_timer end_timer;
 };
 
-// The peer awaits a login.
+// Accepts a peer, which then awaits a login.
 void real_nng_relay_accept(struct real_nng_relay *relay, struct rt_incoming *incoming,
                            const struct rt_nng_options *options,
                            const struct real_nng_relay_events *events);
 void real_nng_relay_log_in(struct real_nng_relay *relay, struct rt_account *account);
-// A message that the peer has announced with this size has left the library.
+// Reports that a message that the peer has announced with this size has left the library.
 void real_nng_relay_delivered(struct real_nng_relay *relay, size_t size);
 void real_nng_relay_fini(struct real_nng_relay *relay);  // after its last on_ended
-// Takes `fd`, a socket that is connected to the library and over which the greeting was sent.
-// After on_ended this begins another life, which ends when the library has hung up.
+// Takes over `fd`, a socket that is connected to the library and over which the greeting was sent.
+// Called after on_ended, it restarts the relay until the library has hung up.
 void real_nng_relay_join(struct real_nng_relay *relay, int fd);
 // Does nothing if the peer has gone.
 void real_nng_relay_send(struct real_nng_relay *relay, struct real_nng_message *message,

@@ -100,7 +100,7 @@ static void metric_register(struct file *file, struct rt_metrics *metrics) {
     rt_buf_fini(&labels);
 }
 
-// Logs once a day before the end, and once after it.
+// Logs once a day before the certificate expires, and once after that.
 static void end_log(struct file *file, int64_t end_s, int64_t now_s) {
     char time[RT_TIME_TEXT_SIZE];
     int64_t days = end_s < now_s ? -1 : (end_s - now_s) / DAY_S;

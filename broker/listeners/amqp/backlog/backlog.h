@@ -23,13 +23,14 @@ struct amqp_backlog_item {
     uint64_t ready_ms;   // wall time at which it was stored or became due; its TTL starts there
     uint32_t failures;   // from `raise_failures`, also at an earlier owner
     bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
-    // If it expires or exceeds a limit, another region removes it and makes its dead letter.
+    // If the message expires or exceeds a limit, another region removes it and makes its dead
+    // letter.
     bool is_judged_elsewhere;
 };
 
 struct amqp_backlog_counts {
-    // Includes messages that are not read yet, and an append from its `appended` on. While it is
-    // above 0, `peek` has a message or `changed` follows.
+    // The number of ready messages, including those not read yet; an append counts from its
+    // `appended` on. While it is above 0, either `peek` has a message or `changed` is called later.
     uint64_t ready;
     uint64_t unsure;       // `ready` may be too high by this; `changed` follows when it is known
     uint64_t ready_bytes;  // of bodies; it has to be exact only if the terms limit it
@@ -39,7 +40,8 @@ struct amqp_backlog_counts {
     bool may_have_more;    // `ready` is 0, but `peek` has a message or `changed` follows
 };
 
-// What a queue leaves to its next owner. It is stored soon after a change, and at an unload.
+// The state that a queue leaves to its next owner. It is stored soon after a change, and at an
+// unload.
 struct amqp_backlog_notes {
     uint32_t holders;  // consumers that would claim their place or messages
     bool has_had_consumer;
@@ -54,13 +56,16 @@ struct amqp_backlog_death {
 typedef void amqp_backlog_death_fn(void *context, struct amqp_backlog_death death);
 
 struct amqp_backlog_events {
-    // `is_exact`: the backlog is new, or its last owner has closed it in order.
+    // Called when the backlog is open. `is_exact` is set if it is new, or its last owner closed it
+    // cleanly.
     void (*opened)(void *context, struct amqp_backlog_notes notes, bool is_exact);
-    // Once for each append, in their order, also after `lost` and `close`. RT_EREFUSED: this
-    // message alone was not stored. Other errors: it may be stored, and the backlog is lost.
+    // Called once for each append, in their order, also after `lost` and `close`. RT_EREFUSED means
+    // that only this message was not stored. After other errors it may be stored, and the backlog
+    // is lost.
     void (*appended)(void *context, rt_err err);
     void (*changed)(void *context);  // `peek` or `counts` may have a new result
-    // It could not be opened, or its topic was closed. The queue calls only `close` from now on.
+    // Called if the backlog could not be opened, or its topic was closed. The queue calls only
+    // `close` from now on.
     void (*lost)(void *context, rt_err err);
     void (*closed)(void *context);  // the last event; the backlog's memory is gone
 };
@@ -84,52 +89,55 @@ struct amqp_backlog_kind {
     struct amqp_backlog_counts (*counts)(struct amqp_backlog *backlog);  // called for each message
 
     // Returns the oldest ready message of the highest priority, valid until `take` or the end of
-    // the callback. NULL: there is none, or it has to be read first. A backlog reads ahead only
-    // after a peek, and little while nothing is taken.
+    // the callback. Returns NULL if there is none, or it has to be read first. A backlog reads
+    // ahead only after a peek, and little while nothing is taken.
     const struct amqp_backlog_item *(*peek)(struct amqp_backlog *backlog);
     void (*release)(struct amqp_backlog *backlog);  // gives back what was read ahead
     void (*take)(struct amqp_backlog *backlog);     // the message that `peek` has just returned
-    // Takes a ready message by its id, read or not. False: there is no such ready message.
+    // Takes a ready message by its id, whether or not it has been read. Returns false if there is
+    // no such ready message.
     bool (*claim)(struct amqp_backlog *backlog, struct amqp_message_id id);
 
     // Returns a taken message if it is in memory, valid until the next call. Otherwise it returns
-    // NULL and starts `op`. RT_ENOTFOUND: an operator has removed the message for good. The queue
-    // opens anew after other errors, and has up to some hundred fetches under way.
+    // NULL and starts `op`, which fails with RT_ENOTFOUND if an operator has removed the message
+    // for good. After other errors the queue reopens. It has up to a few hundred fetches in flight.
     const struct amqp_backlog_item *(*fetch)(struct amqp_backlog *backlog,
                                              struct amqp_message_id id, struct amqp_backlog_op *op);
     void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message
-    // Is asked before each `take`. False: `changed` follows.
+    // Called before each `take`. If it returns false, `changed` is called later.
     bool (*may_take)(struct amqp_backlog *backlog, struct amqp_message_id id);
-    // Whether the counts are too low to apply a limit. True: `changed` follows.
+    // Returns whether the counts are still too low to apply a limit. If so, `changed` is called
+    // later.
     bool (*awaits_count)(struct amqp_backlog *backlog);
-    // Keeps a copy of a taken message for an administrator. False: the message is to be dropped,
-    // and `op` has not started. It fails only if the backlog is lost or closed.
+    // Keeps a copy of a taken message for an administrator. Returns false, without starting `op`,
+    // if the message is to be dropped. `op` fails only if the backlog is lost or closed.
     bool (*park)(struct amqp_backlog *backlog, struct amqp_message_id id,
                  enum amqp_death_reason reason, struct amqp_backlog_op *op);
-    // False: another region or an operator has removed this message since it was taken.
+    // Returns false if another region or an operator has removed this message since it was taken.
     bool (*is_taken)(struct amqp_backlog *backlog, struct amqp_message_id id);
-    // Keeps for later owners that a message of a quorum queue has come back at least so often.
-    // Returns the highest count that is known.
+    // Stores for later owners that a message of a quorum queue has come back at least `count`
+    // times. Returns the highest count that is known.
     uint32_t (*raise_failures)(struct amqp_backlog *backlog, struct amqp_message_id id,
                                uint32_t count);
-    // Keeps over orderly moves that a taken message waits to be stored as a dead letter.
+    // Records that a taken message waits to be stored as a dead letter. The record survives an
+    // orderly move of the queue.
     void (*note_death)(struct amqp_backlog *backlog, struct amqp_backlog_death death);
     void (*keep_deaths)(struct amqp_backlog *backlog);  // also over a crash, since they wait
     // `visit` may claim and acknowledge its message.
     void (*visit_deaths)(struct amqp_backlog *backlog, amqp_backlog_death_fn *visit, void *context);
     void (*note)(struct amqp_backlog *backlog, struct amqp_backlog_notes notes);
     void (*note_client)(struct amqp_backlog *backlog);  // an application uses the queue here
-    // As its namesake in broker/service/backlogs/backlog.h.
+    // Like broker_backlog_note_unused in broker/service/backlogs/backlog.h.
     bool (*note_unused)(struct amqp_backlog *backlog, bool is_unused, bool asks);
-    // A policy has changed the terms, which are borrowed during the call.
+    // Called when a policy has changed the terms, which are borrowed during the call.
     void (*set_terms)(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms);
 
     // Completes when all earlier acknowledgements are stored.
     void (*flush)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
     // Removes all ready messages, then flushes. The queue takes nothing meanwhile.
     void (*purge)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
-    // Before the record of an empty queue is removed: messages that other protocols store from now
-    // on are not deleted with it. NULL: they cannot store any.
+    // Called before the record of an empty queue is removed, so that messages that other protocols
+    // store from now on are not deleted with it. NULL if they cannot store any.
     void (*note_end)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
     // With `deletes` the queue's record is gone, and `closed` waits for an attempt to delete the
     // topic.
@@ -145,7 +153,7 @@ struct amqp_backlog_options {  // `address` and `terms` are borrowed during the 
     void *context;
 };
 
-// Neither fails: `opened` or `lost` follows, unless the backlog is closed before.
+// Neither function fails: `opened` or `lost` is called later, unless the backlog is closed before.
 struct amqp_backlog *amqp_memory_backlog_open(const struct amqp_backlog_options *options);
 // Creates the topic and the subscription of a new queue.
 struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *options);

@@ -21,7 +21,8 @@ void amqp_backlogs_open(struct amqp_server *server);
 void amqp_backlogs_close(struct amqp_server *server, struct rt_task *closed);
 void amqp_queue_searches_open(struct amqp_server *server);  // queue_search.c
 
-// Gives the caller a reference. `queue` is the routing key of another protocol's message.
+// Converts a stored message, and gives the caller a reference. `queue` becomes the routing key of
+// another protocol's message.
 const struct amqp_message *amqp_backlogs_convert(const struct amqp_server *server,
                                                  struct rt_bytes queue,
                                                  const struct broker_backlog_message *source);
@@ -36,8 +37,9 @@ struct amqp_store {
     struct broker_backlog *backlog;  // NULL: it is not open
 };
 
-// The value of `queue.priority`, which has 32 levels. With more priorities the lowest 16 stay apart
-// and the others are spread evenly; only release 0.3 then orders by it.
+// Returns the value of `queue.priority`, which has 32 levels. With more priorities, the lowest 16
+// keep their own levels and the others are spread evenly; only release 0.3 then orders by this
+// value.
 uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max);
 
 struct amqp_append {

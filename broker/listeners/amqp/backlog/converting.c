@@ -1,4 +1,4 @@
-// From a stored message to that of AMQP, for queues and streams.
+// Converts stored messages to AMQP messages, for queues and streams.
 #include "broker/listeners/amqp/backlog/backlogs.h"
 
 const struct amqp_message *amqp_backlogs_convert(const struct amqp_server *server,

@@ -7,7 +7,8 @@
 #include "runtime/hash.h"
 #include "runtime/backoff.h"
 
-// A backlog recalls more entries of its former owner than can be under way.
+// These limits keep the transfers in flight below the number of entries that a backlog remembers
+// from its former owner.
 enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
 // Polled because the backlog asks the other region, and gives its answer only to the next check.
 enum { SENDER_POLL_MS = 50 };
@@ -83,7 +84,8 @@ static void on_appended(struct amqp_append_tag *tag, rt_err err) {
     transfer_end(transfer, !err);
 }
 
-// For the recognition of repeats each entry of the source is a publisher.
+// Starts copying a message into the queue. For deduplication, each entry of the source counts as
+// its own publisher.
 static void transfer_start(struct amqp_feed *self, const struct broker_message *source,
                            struct transfer_key key) {
     const uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
@@ -120,8 +122,9 @@ static void trouble_log(struct amqp_feed *self, const char *why) {
     self->has_logged = true;
 }
 
-// A message enters the queue in the region where it was published, and the queue takes it to the
-// others, unless that region had deleted it before. Returns false if it has to be moved here.
+// Returns false if this region has to move the message into the queue. A message enters the queue
+// in the region where it was published, and the queue replicates it to the others, unless that
+// region had deleted it before.
 static bool other_region_moves(struct amqp_feed *self, const struct broker_message *source) {
     struct broker_backlog *backlog = self->store->backlog;
     rt_err err = source->replicated_from.size
@@ -223,7 +226,8 @@ static void feed_free(struct amqp_feed *self) {
     rt_free(self);
 }
 
-// What the subscriber has read ahead leaves the memory only by a transfer, so one may always begin.
+// Returns whether another transfer may begin. The first always may, because only a transfer frees
+// the memory of what the subscriber has read ahead.
 static bool has_room(const struct amqp_feed *self) {
     return self->count < TRANSFERS_MAX && self->bytes < TRANSFER_BYTES_MAX &&
            (!self->bytes || !amqp_tenant_is_tight(self->tenant, AMQP_POOL_FLIGHT));
@@ -252,7 +256,8 @@ static void on_started(struct rt_timer *timer) {
     self->events->started(self->context);
 }
 
-// A later repeat is an operator's seek.
+// Stops expecting duplicates. A message that is delivered again later comes from an operator's
+// seek.
 static void on_doubt_over(struct rt_timer *timer) {
     struct amqp_feed *self = rt_container_of(timer, struct amqp_feed, doubt);
     self->may_repeat = false;

@@ -1,6 +1,6 @@
-// A backlog in memory; paging.c moves its messages to storage. Without room appends wait, which
-// slows their publishers. If no room comes for STALL_MS, they are refused until there is room
-// again: publishers share their buffers, so one forgotten queue would otherwise block them all.
+// A backlog in memory; paging.c moves its messages to storage. Without free memory appends wait,
+// which slows their publishers. After STALL_MS they are refused until memory is free again:
+// publishers share their buffers, so one forgotten queue would otherwise block them all.
 #include <assert.h>
 
 #include "broker/listeners/amqp/backlog/memory_state.h"
@@ -234,7 +234,7 @@ static void memory_take(struct amqp_backlog *backlog) {
     amqp_paging_take(memory, kept);
 }
 
-// There is no earlier owner, so no consumer can know the id of a ready message.
+// Always fails: there is no earlier owner, so no consumer can know the id of a ready message.
 static bool memory_claim(struct amqp_backlog *backlog, struct amqp_message_id id) {
     (void)backlog, (void)id;
     return false;

@@ -12,7 +12,7 @@
 
 // One message, or ready messages that follow each other in a level and in a page.
 struct kept_message {
-    // Of the first message. Its id is the level and a number that rises by 1 within the level.
+    // The first message. Its id is the level and a number that rises by 1 within the level.
     struct amqp_backlog_item item;  // `message` is NULL if it is only in its page
     struct rt_list body_link;       // in a list of `paging`, while it has `message`
     struct memory_page *page;       // NULL: unwritten
@@ -101,13 +101,13 @@ static inline void memory_step_request(struct memory_backlog *memory) {
 void amqp_paging_init(struct memory_backlog *memory);
 // Fails the fetches. Only amqp_paging_free_message may follow.
 void amqp_paging_stop(struct memory_backlog *memory);
-// Whether the memory of the broker and of the tenant has room for this message.
+// Returns whether the broker and the tenant have enough free memory for this message.
 bool amqp_paging_has_room(const struct memory_backlog *memory, size_t footprint);
 void amqp_paging_add(struct memory_backlog *memory, struct kept_message *kept);  // charges it
 void amqp_paging_free_message(struct memory_backlog *memory, struct kept_message *kept);
 // Called after appends, also after appends that wait. It may begin to write a page.
 void amqp_paging_check(struct memory_backlog *memory);
-// Returns whether the head has its message. Otherwise a step follows when it has.
+// Returns whether the message of `head` is in memory. If not, a step runs once it has been loaded.
 bool amqp_paging_load_head(struct memory_backlog *memory, const struct kept_message *head);
 void amqp_paging_take(struct memory_backlog *memory, struct kept_message *kept);
 void amqp_paging_fetch(struct memory_backlog *memory, struct amqp_message_id id,

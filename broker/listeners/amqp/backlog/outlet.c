@@ -1,5 +1,5 @@
-// A message goes to the other topic after the queue has stored it. So a publish that is repeated
-// because the queue has moved leaves no copy there.
+// Writes a message to the other topic only after the queue has stored it. So a publish that is
+// repeated because the queue has moved leaves no duplicate there.
 #include <stdio.h>
 
 #include "broker/listeners/amqp/backlog/pulsar_topic.h"
@@ -80,7 +80,7 @@ static void on_room(struct broker_writer_owner *owner) {
     outlet_wake(rt_container_of(owner, struct amqp_outlet, owner));
 }
 
-// The feed recognises the writer's messages by the beginning of its name.
+// Opens the writer, with a name prefix by which the feed recognises its messages.
 static void writer_open(struct amqp_outlet *self) {
     const struct amqp_server *server = self->store->server;
     const struct broker_handle_user user = {

@@ -57,7 +57,8 @@ static void advance_later(struct memory_backlog *memory) {
     rt_flush_later(memory->server->loop, &memory->paging.advance);
 }
 
-// CHARGES. What is loaded can be read again, so it counts as memory in flight.
+// CHARGES. A message that was loaded from a page can be read again, so it counts as memory in
+// flight.
 
 static struct rt_budget *pool_of(const struct amqp_tenant *tenant) {
     return &tenant->server->all->memory_queues;
@@ -75,7 +76,7 @@ static void state_release(struct amqp_tenant *tenant, size_t size) {
     amqp_tenant_release(tenant, AMQP_POOL_STATE, size);
 }
 
-// Returns the bytes that the tenant holds more from now on.
+// Takes a reference to the message's body, and returns by how many bytes the tenant's memory grows.
 static size_t body_hold(struct amqp_tenant *tenant, const struct kept_message *kept) {
     const struct rt_slice bytes = kept->item.message->body;
     struct shared_body *body;
@@ -172,7 +173,8 @@ void amqp_paging_free_message(struct memory_backlog *memory, struct kept_message
     rt_free(kept);
 }
 
-// Leaves the message only in its page. It joins its predecessor if that is there, too.
+// Drops the message from memory, so that it is only in its page. Merges it with its predecessor if
+// that is only in the same page, too.
 static void message_evict(struct memory_backlog *memory, struct kept_message *kept) {
     state_release(memory->tenant, message_drop(memory, kept));
     if (!kept->is_ready || kept->link.prev == &memory->levels[kept->item.id.high].ready) return;
@@ -206,7 +208,8 @@ static bool is_worth_writing(const struct amqp_tenant *tenant, size_t bytes) {
     return bytes >= WORTH_WRITING_BYTES || bytes > unwritten_max(tenant);
 }
 
-// Queues that get no more messages make room, too, if they have at least the mean size.
+// While the tenant is short of memory, asks its queues of at least the mean size to write pages,
+// even those that get no more messages.
 static void on_review(struct rt_timer *timer) {
     struct amqp_tenant *tenant = rt_container_of(timer, struct amqp_tenant, queues.review);
     if (!is_worth_writing(tenant, tenant->queues.unwritten_bytes)) return;
@@ -284,7 +287,7 @@ static void on_written(void *context, struct broker_spill_page place, rt_err err
     if (memory_first(&memory->arriving)) memory_step_request(memory);
 }
 
-// Messages of one level follow each other, so that they can be joined.
+// Sorts by level, so that the messages of one level are adjacent and can be merged.
 static int level_compare(const void *left, const void *right) {
     const struct kept_message *a = *(struct kept_message *const *)left,
                               *b = *(struct kept_message *const *)right;
@@ -350,7 +353,7 @@ static void page_write(struct memory_backlog *memory) {
 
 static void on_read(void *context, struct rt_slice bytes, rt_err err);
 
-// One message keeps its whole ledger, so the ledgers may be larger than the queue.
+// Allows the ledgers twice the queue's size, because one message keeps its whole ledger.
 static void spill_open(struct memory_backlog *memory) {
     static const struct broker_spill_events events = {.written = on_written, .read = on_read};
     const struct amqp_key marker = amqp_marker_key(memory->queue_id);
@@ -479,7 +482,8 @@ static struct memory_page *page_choose(struct memory_backlog *memory) {
     return paging->wants_head && head ? head->page : NULL;
 }
 
-// Publishes that wait for this queue may be what takes the memory, and only a read lets them go on.
+// Returns whether a page may be read. If publishes wait for this queue, it may be even when memory
+// is tight: they may be what takes the memory, and only a read lets them go on.
 static bool may_read(const struct memory_backlog *memory) {
     const struct rt_budget *flight = memory->tenant->budgets[AMQP_POOL_FLIGHT];
     return !rt_budget_is_tight(flight) ||

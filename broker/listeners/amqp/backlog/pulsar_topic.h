@@ -15,16 +15,17 @@ struct amqp_append_tag {
 
 struct amqp_feed;
 struct amqp_feed_events {
-    // Once: the first messages are in the queue, or there seem to be none.
+    // Called once, when the first messages are in the queue, or there seem to be none.
     void (*started)(void *context);
-    // Whether the queue may have messages that the subscription will deliver again.
+    // Reports whether the queue may have messages that the subscription will deliver again.
     void (*doubted)(void *context, bool has_doubts);
 };
-// `store` is borrowed until the close. `has_doubts`: as last reported, or true after a crash.
+// `store` is borrowed until the close. `has_doubts` is the value last reported by `doubted`, or
+// true after a crash.
 struct amqp_feed *amqp_feed_open(const struct amqp_store *store, bool has_doubts,
                                  const struct amqp_feed_events *events, void *context);
 void amqp_feed_stop(struct amqp_feed *feed);  // no append and no event follows
-// After the stop, when all appends have their results.
+// Call it after amqp_feed_stop, when all appends have their results.
 void amqp_feed_close(struct amqp_feed *feed, struct rt_task *closed);
 
 struct amqp_outlet;
@@ -33,7 +34,7 @@ struct amqp_outlet *amqp_outlet_open(const struct amqp_store *store,
                                      void (*appended)(void *context, rt_err err), void *context);
 struct amqp_append_tag *amqp_outlet_add(struct amqp_outlet *outlet,
                                         const struct amqp_message *message);
-// When all appends have their results.
+// Call it when all appends have their results.
 void amqp_outlet_close(struct amqp_outlet *outlet, struct rt_task *closed);
 
 #endif

@@ -4,9 +4,10 @@
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/topology/vhost.h"
 
-// The stored note has these bits, and above them the number of holders.
+// The stored queue state has these bits, and above them the number of holders.
 enum { NOTE_HAS_HAD_CONSUMER = 1, NOTE_FEED_HAS_DOUBTS = 2, NOTE_HOLDERS_SHIFT = 8 };
-// The mark of a dead message has the reason, and above it the size.
+// The mark of a dead message has the reason in its low MARK_REASON_BITS bits, and the size above
+// them.
 enum { MARK_REASON_BITS = 8 };
 // An id has, from its highest bits on: ledger, entry, index and batch size. The entry's highest
 // bits are in the first number.
@@ -217,7 +218,7 @@ static void topic_set_terms(struct amqp_backlog *backlog, const struct amqp_queu
                         terms->length_max != AMQP_NO_LIMIT);
 }
 
-// STREAMS. The messages of one are read by replays, and are never taken.
+// STREAMS. A stream's messages are read by replays, and are never taken.
 
 static int64_t limit_of(uint64_t term) {
     return term == AMQP_NO_LIMIT ? -1 : (int64_t)term;
@@ -290,7 +291,7 @@ static void topic_note_end(struct amqp_backlog *backlog, struct amqp_backlog_op 
 
 // CLOSING
 
-// After an error the queue's tombstone leads to another attempt.
+// Ignores an error, because the queue's tombstone leads to another attempt.
 static void on_removed(void *context, rt_err err) {
     struct topic_backlog *self = context;
     (void)err;
@@ -380,7 +381,8 @@ static void on_opened(void *context, int64_t note, bool is_exact) {
     self->outlet = amqp_outlet_open(&self->store, self->events->appended, self->context);
 }
 
-// The other queue existed before the sync. If this one still does, the other is its predecessor.
+// Checks that this queue still exists. If it does, the other queue, which existed before the sync,
+// is its predecessor.
 static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct topic_backlog *self = rt_container_of(sync, struct topic_backlog, sync);
     const struct amqp_queue_definition *queue =

@@ -34,8 +34,8 @@ struct amqp_queue_definition *amqp_queue_definition_copy(
     return copy;
 }
 
-// Any message may have an expiration of its own, which matters if it becomes a dead letter. The
-// topic of a stream has to learn of a changed policy.
+// A dead-letter exchange counts because any message may have its own expiration. A stream counts
+// because its topic has to learn of a changed policy.
 bool amqp_queue_has_timers(const struct amqp_queue_definition *queue) {
     const struct amqp_queue_terms *terms = &queue->terms;
     return queue->is_auto_delete || terms->is_stream || terms->pulsar_topic.size ||
@@ -51,7 +51,7 @@ void amqp_pulsar_topic_complete(struct rt_bytes space, struct rt_bytes given, st
     rt_buf_append(full, given);
 }
 
-// TERMS. Of several numbers the smallest counts, and of several texts that of the first source.
+// TERMS. If several sources set a number, the smallest is used. For a text, the first source wins.
 
 enum source { FROM_ARGUMENTS, FROM_OPERATOR, FROM_USER, SOURCE_COUNT };
 
@@ -106,7 +106,8 @@ static void fixed_terms_read(struct amqp_queue_terms *terms, struct rt_bytes arg
 static void quorum_terms_read(struct amqp_queue_terms *terms, const struct rt_bytes *tables) {
     static const char type[] = "x-delayed-retry-type";
     terms->delivery_limit = number_of(tables, "x-delivery-limit", DELIVERY_LIMIT_DEFAULT);
-    // As in RabbitMQ, the strategy needs reject-publish, by which a limit bounds waiting letters.
+    // As in RabbitMQ, at-least-once needs reject-publish, with which a length limit bounds the
+    // waiting dead letters.
     terms->is_at_least_once = terms->overflow == AMQP_OVERFLOW_REJECT_PUBLISH &&
                               text_is(tables, "x-dead-letter-strategy", "at-least-once");
     terms->retry_min_ms = number_of(tables, "x-delayed-retry-min", 0);

@@ -1,5 +1,5 @@
-// What a queue is: its declaration, and the terms that follow from its arguments and policies.
-// Pure. Tables are valid and in the form of proto/amqp/tables.h.
+// A queue's definition: its declaration, and the terms (effective settings) that follow from its
+// arguments and policies. Pure. Tables are valid and in the form of proto/amqp/tables.h.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_ARGUMENTS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_CORE_ARGUMENTS_H
 
@@ -69,7 +69,8 @@ struct amqp_queue_policies {
 // The terms borrow from the tables. `pulsar_topic` is the name as it was declared.
 struct amqp_queue_terms amqp_queue_terms_of(struct rt_bytes arguments,
                                             struct amqp_queue_policies policies);
-// Appends the full name for a value of x-pulsar-topic. A local name is one of `space`.
+// Appends the full name for a value of x-pulsar-topic. A local name is resolved in the namespace
+// `space`.
 void amqp_pulsar_topic_complete(struct rt_bytes space, struct rt_bytes given, struct rt_buf *full);
 
 #endif

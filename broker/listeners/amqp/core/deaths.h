@@ -29,9 +29,9 @@ struct amqp_death {
     struct rt_bytes topic;  // the queue's x-pulsar-topic, of any length; empty: none
 };
 
-// Returns the message to publish to the dead-letter exchange. It has the death in its history,
-// and neither expiration nor delay. Its `headers` lack `x-death`. The array in the header
-// `x-death-topics` gets the death's topic, which so outlasts the queue.
+// Returns the message to publish to the dead-letter exchange. It has the death in its history, and
+// neither expiration nor delay. Its `headers` lack `x-death`. The death's topic is added to the
+// array in the header `x-death-topics`, so that it is known after the queue is gone.
 const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
                                                     const struct amqp_message *message,
                                                     const struct amqp_death *death);
@@ -43,7 +43,7 @@ bool amqp_message_would_cycle(const struct amqp_message *letter, struct rt_bytes
 bool amqp_message_origins_pass(const struct amqp_message *message,
                                bool (*accepts)(void *context, struct rt_bytes queue),
                                void *context);
-// The same for each topic in `x-death-topics`.
+// Like amqp_message_origins_pass, for each topic in `x-death-topics`.
 bool amqp_message_topics_pass(const struct amqp_message *message,
                               bool (*accepts)(void *context, struct rt_bytes topic), void *context);
 

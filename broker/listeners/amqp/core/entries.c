@@ -50,7 +50,8 @@ static struct rt_bytes *member_of(struct proto_amqp_properties *properties,
     return (void *)((char *)properties + shared->offset);
 }
 
-// Brokers act on properties that begin like this, so a publisher's headers must not become such.
+// Returns whether the name has a prefix that brokers act on. A publisher's headers must not become
+// such properties.
 static bool is_reserved(struct rt_bytes name) {
     static const struct rt_bytes prefixes[] = {
         NAME("amqp."),        NAME("queue."),          NAME("geminga."),      NAME("mqtt."),
@@ -167,7 +168,8 @@ void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_
     properties_lend(converter, out);
 }
 
-// The metadata are written field by field, which is several times faster than by their table.
+// The metadata are written field by field, which is several times faster than the table-driven
+// encoder.
 enum { TAG_SHIFT = 3, NUMBER_FIELD_SIZE_MAX = 12, FIXED_FIELDS_MAX = 9 };
 
 static void varint_write(struct rt_writer *w, uint64_t value) {
@@ -413,7 +415,8 @@ const struct amqp_message *amqp_message_from_entry(struct amqp_converter *conver
     for (struct proto_pb_item item; proto_pb_next(&r, &item);) {
         if (!metadata_field_read(converter, &item, &source)) return NULL;
     }
-    // AMQP has no checksum, so this is the last place where damage can be noticed.
+    // Verifies the entry's checksum: AMQP has none, so this is the last place where damage can be
+    // noticed.
     if (rt_reader_failed(&r) || !proto_pulsar_entry_is_intact(parts)) return NULL;
     properties_lend(converter, &source);
     return message_convert(converter, &source, queue);

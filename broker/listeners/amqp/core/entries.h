@@ -10,7 +10,8 @@
 // other producers lose their `user-id`, because no session has checked it.
 #define AMQP_PRODUCER_PREFIX "geminga.own.amqp"
 
-// Memory for conversions on one loop. It is zeroed but for `pool`, and used for many messages.
+// Memory for conversions on one loop. It starts zeroed except for `pool`, and is used for many
+// messages.
 struct amqp_converter {
     struct rt_slab_pool *pool;
     struct rt_arena arena;  // private from here on
@@ -38,7 +39,8 @@ struct amqp_entry_options {
 struct rt_slice amqp_message_to_entry(struct amqp_converter *converter,
                                       const struct amqp_message *message,
                                       const struct amqp_entry_options *options);
-// The same for a writer. `out` borrows from the message, and from the converter until its next use.
+// Like amqp_message_to_entry, for a writer. `out` borrows from the message, and from the converter
+// until its next use.
 void amqp_message_to_broker(struct amqp_converter *converter, const struct amqp_message *message,
                             struct broker_message *out);
 

@@ -1,5 +1,5 @@
-// The envelope is all of a message but its body and times. Links and entries carry it in one form,
-// which README.md describes. Private to this folder.
+// The envelope is everything in a message except its body and times. Links and entries carry it in
+// one form, which README.md describes. Private to this folder.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_ENVELOPE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_CORE_ENVELOPE_H
 
@@ -7,8 +7,8 @@
 
 size_t amqp_envelope_size(const struct amqp_message *message);
 void amqp_envelope_write(struct rt_writer *w, const struct amqp_message *message);
-// Sets these members of `draft`, which borrow from the reader. Fails the reader if one is not
-// valid.
+// Reads the envelope into the members of `draft`, which borrow from the reader. Fails the reader if
+// one is not valid.
 void amqp_envelope_read(struct rt_reader *r, struct amqp_message *draft);
 
 // Appends the fields of `headers` whose names are not among the `count` names.

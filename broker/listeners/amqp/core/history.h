@@ -28,7 +28,7 @@ struct amqp_history {
 bool amqp_history_is_valid(struct rt_bytes encoded);
 struct amqp_history amqp_history_open(struct rt_bytes encoded);  // no bytes: no records
 bool amqp_history_next(struct amqp_history *history, struct amqp_death_record *record);
-// Appends the history that `encoded` becomes by one more death, whose count is 1.
+// Appends the history `encoded` with one more death added. `death` has the count 1.
 void amqp_history_extend(struct rt_buf *out, struct rt_bytes encoded,
                          const struct amqp_death_record *death, bool has_new_key);
 

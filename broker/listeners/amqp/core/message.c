@@ -1,5 +1,6 @@
-// A message is the content of a slab, whose count it uses: the struct, the bytes of its envelope,
-// and the body if that was copied. Each reference to the message is also one to its body's slab.
+// A message lives in a slab and uses its reference count. The slab holds the struct, the bytes of
+// the envelope, and the body if that was copied. Each reference to the message is also one to its
+// body's slab.
 #include "broker/listeners/amqp/core/message.h"
 
 #include <assert.h>
@@ -13,7 +14,7 @@
 enum {
     USUAL_PROPERTIES_SIZE = 2048,  // larger properties are encoded on the heap
     // A compact message may share the slab of another one, as a dead letter does, if that wastes at
-    // most this part of the body's size.
+    // most 1/WASTE_DIVISOR of the body's size.
     WASTE_DIVISOR = 8
 };
 
@@ -42,7 +43,8 @@ void amqp_message_drop(const struct amqp_message *message) {
 
 // MAKING
 
-// Returns NULL, or RabbitMQ's word for the fault and then leaves `ms` alone.
+// Parses an expiration into `ms` and returns NULL. On a fault it returns RabbitMQ's word for it,
+// and leaves `ms` unchanged.
 static const char *expiration_parse(struct rt_bytes text, uint64_t *ms) {
     const bool is_negative = text.size && text.data[0] == '-';
     const size_t start = is_negative || (text.size && text.data[0] == '+');

@@ -48,8 +48,8 @@ const struct amqp_message *amqp_message_publish(struct rt_slab_pool *pool,
 // of a message's struct. The body is treated as above, and empty `properties` mean none.
 const struct amqp_message *amqp_message_new(struct rt_slab_pool *pool,
                                             const struct amqp_message *draft);
-// Returns an equal message to keep for long, whose body does not keep a larger buffer in memory or
-// charged to a budget. It may be the same message.
+// Returns an equal message for long-term keeping, whose body does not keep a larger buffer in
+// memory or charged to a budget. It may be the same message.
 const struct amqp_message *amqp_message_compact(struct rt_slab_pool *pool,
                                                 const struct amqp_message *message);
 const struct amqp_message *amqp_message_hold(const struct amqp_message *message);

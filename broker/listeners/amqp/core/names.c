@@ -113,7 +113,8 @@ void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes 
 
 // QUEUES
 
-// Returns the size of the first character if a topic's name may have it there, and otherwise 0.
+// Returns the size of the first character of `rest` if a topic's name may have it unescaped, and
+// otherwise 0.
 static size_t harmless_size(struct rt_bytes rest) {
     uint8_t c = rest.data[0];
     if (c <= ' ' || c == DELETE_CODE || c == '/' || c == '%') return 0;

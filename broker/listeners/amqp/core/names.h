@@ -32,7 +32,8 @@ void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes 
 // Appends the full name of the topic of a stored queue. Bytes that such a name cannot have, or that
 // would make it a partition or a system topic, are written as %XX.
 void amqp_queue_topic(struct rt_bytes space, struct rt_bytes queue, struct rt_buf *topic);
-// The reverse, from a topic's local name. Appends nothing if that lacks the prefix of queues.
+// The reverse of amqp_queue_topic, from a topic's local name. Appends nothing if that lacks the
+// prefix of queues.
 void amqp_topic_queue(struct rt_bytes local, struct rt_buf *queue);
 
 struct amqp_name {

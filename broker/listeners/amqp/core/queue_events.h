@@ -38,8 +38,8 @@ struct amqp_publish_origin {
 };
 
 // REQUESTS. Kinds with a star get one ANSWER, unless their `serial` is 0 or ENDED comes first.
-// Publishes are answered in their order; other answers may overtake. Other requests do not wait for
-// earlier publishes.
+// Publishes are answered in their order; other answers may overtake them. Other requests do not
+// wait for earlier publishes.
 
 enum amqp_request_kind {
     AMQP_REQUEST_PUBLISH,  // * `publish`; OK means stored. A full memory queue delays the answer
@@ -107,8 +107,8 @@ struct amqp_queue_request {
         struct {
             struct amqp_message_id id;
             enum amqp_outcome outcome;
-            // Not 0: nothing is settled, and `consumer` is 0. The message has come back at least so
-            // often, which the queue may have missed.
+            // If this is not 0, the request settles nothing and `consumer` is 0. It only reports
+            // that the message has come back at least this often, which the queue may have missed.
             uint32_t failures;
         } settle;
         struct {
@@ -181,18 +181,20 @@ struct amqp_queue_address {
 };
 
 struct amqp_attachment;
-// It may run within `request`, but not within `attach`, and must call no function of the host.
+// The callback may run within `request`, but not within `attach`, and must call no function of the
+// host.
 typedef void amqp_queue_event_fn(void *context, const struct amqp_queue_event *event);
 
 // `queue_host` of struct amqp_server.
 struct amqp_queue_host {
-    // Opens the queue from its record if it does not run. It keeps running without attachments.
+    // Attaches to a queue, and opens it from its record if it is not running. It keeps running
+    // without attachments.
     struct amqp_attachment *(*attach)(struct amqp_server *server,
                                       const struct amqp_queue_address *address,
                                       amqp_queue_event_fn *on_event, void *context);
     void (*request)(struct amqp_attachment *attachment, const struct amqp_queue_request *request);
-    // Ends every attachment, in any state; no event follows. Its consumers are closed: at once, or
-    // with `may_return` after the grace time, unless another attachment has claimed them.
+    // Ends an attachment, whatever its state; no event follows. Its consumers are closed: at once,
+    // or with `may_return` after the grace time, unless another attachment has claimed them.
     void (*detach)(struct amqp_attachment *attachment, bool may_return);
     // Makes one attempt to delete the record of a queue that cannot be reached, on any broker.
     void (*remove_record)(struct amqp_server *server, const struct amqp_queue_address *address);

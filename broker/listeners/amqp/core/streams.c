@@ -82,7 +82,7 @@ static bool filter_next(struct filter *filter, struct rt_bytes *text) {
     return true;
 }
 
-// All brokers have to compute the same bit.
+// Returns the mask bit of a filter value. All brokers have to compute the same bit.
 static uint64_t bit_of(struct rt_bytes text) {
     return UINT64_C(1) << rt_crc32c(0, text) % UNFILTERED_BIT;
 }

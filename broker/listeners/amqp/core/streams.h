@@ -17,8 +17,8 @@ bool amqp_stream_age_parse(struct rt_bytes text, uint64_t *ms);
 bool amqp_stream_consume_read(struct rt_bytes arguments, uint64_t now_ms,
                               struct amqp_consume *consume);
 
-// FILTERS. A request has no room for their values. So the queue has a mask, which lets some
-// unwanted messages pass, and the session has the last word.
+// FILTERS. A request has no space for the filter's values. So the queue gets a bit mask, which lets
+// some unwanted messages pass, and the session applies the exact filter.
 
 bool amqp_stream_mask_admits(uint64_t mask, const struct amqp_message *message);
 bool amqp_stream_filter_admits(struct rt_bytes arguments, const struct amqp_message *message);

@@ -6,7 +6,7 @@
 enum {
     DRIFT_BYTES_MAX = 64 << 10,
     WORKER_BYTES_MIN = 1 << 20,
-    // The workers of one kind on all loops take this part of the tenant's room.
+    // The workers of one kind on all loops take 1/WORKER_DIVISOR of the tenant's memory capacity.
     WORKER_DIVISOR = 4,
     // Polled because other tenants and loops do not report that they have freed memory.
     ROOM_POLL_MS = 10
@@ -53,7 +53,8 @@ static bool worker_has_room(const struct amqp_tenant *tenant, size_t bytes) {
            !rt_budget_is_tight(flight);
 }
 
-// A woken caller may not use its turn, so the timer runs while any other one waits.
+// Wakes the callers whose copies fit. A woken caller may not use its turn, so the timer runs while
+// any other one waits.
 static void worker_wake(struct amqp_tenant *tenant, struct amqp_copy_worker *worker) {
     for (size_t bytes = worker->bytes; !rt_list_is_empty(&worker->waits);) {
         if (!worker_has_room(tenant, bytes))

@@ -46,7 +46,7 @@ struct amqp_tenant {
     struct rt_timer recheck;
 };
 
-// `space` is "tenant/namespace". Each call needs a drop.
+// Returns the tenant of `space`, which is "tenant/namespace". Each call needs an amqp_tenant_drop.
 struct amqp_tenant *amqp_tenant_get(struct amqp_server *server, struct rt_bytes space);
 void amqp_tenant_drop(struct amqp_tenant *tenant);  // NULL is permitted
 
@@ -67,7 +67,8 @@ struct amqp_copy_wait {     // zeroed at first
     struct rt_list link;    // private from here
     size_t size;
 };
-// Returns false, and begins to wait, unless the copy may be made. It is then charged until its end.
+// Returns true if the copy may be made, and charges it until amqp_copy_end. Otherwise begins to
+// wait.
 bool amqp_copy_begin(struct amqp_tenant *tenant, struct amqp_copy_wait *wait, size_t size);
 void amqp_copy_end(struct amqp_tenant *tenant, size_t size);
 void amqp_copy_wait_cancel(struct amqp_copy_wait *wait);

@@ -6,7 +6,7 @@
 #include "runtime/backoff.h"
 
 enum {
-    // A move causes a few failures, which are not worth a warning.
+    // Only one in this many failures is logged, because a move of the queue causes a few.
     FAILURES_PER_WARNING = 30,
     IDLE_TICKS = 15,
     DELETE_TIMEOUT_MS = 3000,
@@ -65,7 +65,7 @@ static void link_pause(struct amqp_link *link, const char *why) {
             (int)link->destination->topic.size, (const char *)link->destination->topic.data, why);
     link->state = AMQP_LINK_PAUSED;
     amqp_pipe_close(&link->pipe, true);
-    // A link has to be back well before a new owner stops waiting for its claims.
+    // A link has to reconnect well before a new owner stops waiting for its claims.
     assert(RT_RETRY_FAST.max_ms <= AMQP_GRACE_MS_MIN / 2);
     rt_timer_backoff(&link->step, RT_RETRY_FAST, link->failures);
 }
@@ -113,8 +113,8 @@ static void on_step(struct rt_timer *timer) {
     link_search(link);
 }
 
-// A delete without conditions does not need the queue, whose topic may never open. The next
-// attempt to attach then finds the queue deleted.
+// Deletes the queue's record directly if an unconditional delete has waited too long, since the
+// queue's topic may never open. The next attempt to attach then finds the queue deleted.
 static void overdue_delete_enforce(const struct amqp_link *link) {
     struct amqp_server *server = link->links->server;
     for (const struct amqp_question *at = link->questions; at; at = at->hh.next) {

@@ -45,7 +45,7 @@ struct amqp_link {
 // Returns the link with this key, and opens it if there is none.
 struct amqp_link *amqp_link_get(struct amqp_links *links, uint64_t key,
                                 const struct amqp_destination *destination);
-// The completions run in a later turn.
+// Ends the link. The completions of its requests run in a later turn.
 void amqp_link_end(struct amqp_link *link, enum amqp_queue_result result);
 
 // Called when the link gets something to wait for, and when it loses a receiver.
@@ -70,7 +70,7 @@ static inline void amqp_complete(struct amqp_completion completion,
 
 // REQUESTS THAT GET AN ANSWER (requests.c)
 
-// Any such request but a publish.
+// A request that gets an answer, other than a publish.
 struct amqp_question {
     struct amqp_queue_request request;
     struct amqp_completion completion;
@@ -80,17 +80,18 @@ struct amqp_question {
 
 void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message,
                            struct amqp_letter letter, struct amqp_completion completion);
-// The question is valid until its completion begins.
+// Sends a request. The returned struct is valid until its completion begins.
 struct amqp_question *amqp_requests_ask(struct amqp_link *link,
                                         const struct amqp_queue_request *request,
                                         struct amqp_completion completion);
-// Removes the question without running its completion.
+// Removes the request without running its completion.
 void amqp_requests_forget(struct amqp_link *link, struct amqp_question *question);
 struct amqp_question *amqp_requests_find(const struct amqp_link *link, uint64_t serial);  // or NULL
 void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event *answer);
-// Sends the publishes, and the first `question_count` questions ever asked, through a new pipe.
+// Resends through a new pipe the pending publishes, and the pending requests among the first
+// `question_count` that the link has ever made.
 void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count);
-// Completes the requests that are at least so old.
+// Completes the requests that are at least `age_ms` old with `result`.
 void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result);
 bool amqp_requests_are_open(const struct amqp_link *link);
 
@@ -109,7 +110,7 @@ void amqp_held_send(const struct amqp_link *link, const struct amqp_held *held,
                     enum amqp_request_kind kind);
 // Sends the settlement, and takes `held`, which is in no list.
 void amqp_settlements_add(struct amqp_link *link, struct amqp_held *held);
-// Takes `held` likewise, whose message the CLOSE of its receiver requeues.
+// Like amqp_settlements_add, for a message that the CLOSE of its receiver requeues.
 void amqp_settlements_add_abandoned(struct amqp_link *link, struct amqp_held *held);
 void amqp_settlements_flush(struct amqp_link *link, struct amqp_completion completion);
 void amqp_settlements_repeat(const struct amqp_link *link);
@@ -118,7 +119,7 @@ void amqp_settlements_forget(struct amqp_link *link, uint64_t count);
 
 // RECEIVERS (receiver.c)
 
-// Takes DELIVERY and ACTIVATED.
+// Handles the events DELIVERY and ACTIVATED.
 void amqp_receivers_notify(struct amqp_link *link, const struct amqp_queue_event *event);
 void amqp_receivers_claim(struct amqp_link *link);
 void amqp_receivers_cancel(struct amqp_link *link);

@@ -59,8 +59,8 @@ void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *qu
 // FOR THE LISTENER, on each loop
 
 void amqp_links_open(struct amqp_server *server);
-// Called before any other folder waits for a completion in its stop. Detaches from the queues of
-// this loop. Open and later requests fail.
+// Detaches from the queues of this loop; pending and later requests fail. Called before any other
+// folder's stop waits for a completion.
 void amqp_links_stop(struct amqp_server *server, struct rt_task *stopped);
 // Waits until all receivers have closed and all completions have run.
 void amqp_links_close(struct amqp_server *server, struct rt_task *closed);

@@ -35,7 +35,7 @@ struct amqp_packets {
 };
 // Holds the packet's message, and copies everything else.
 void amqp_packets_push(struct amqp_packets *packets, const struct amqp_packet *packet);
-// Returns NULL if there are not so many. Index 0 is the oldest.
+// Returns the packet at `index`, where 0 is the oldest, or NULL if there is none.
 const struct amqp_packet *amqp_packets_at(const struct amqp_packets *packets, size_t index);
 void amqp_packets_pop(struct amqp_packets *packets);
 void amqp_packets_clear(struct amqp_packets *packets);

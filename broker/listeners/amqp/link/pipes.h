@@ -16,7 +16,7 @@ struct amqp_carrier {
 };
 
 struct amqp_pipe {
-    // It may close and free this pipe.
+    // The callback may close and free this pipe.
     void (*on_event)(struct amqp_pipe *pipe, const struct amqp_queue_event *event);
     struct amqp_carrier *carrier;  // NULL: the pipe is closed
     uint64_t id;

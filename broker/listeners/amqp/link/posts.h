@@ -1,5 +1,6 @@
-// Pipes within a broker. The packets of one turn for one loop are one post, and messages go by
-// reference. A loop also posts to itself, so a queue and a session never run within each other.
+// Pipes within a broker. The packets of one turn for one loop are sent as one post, and messages go
+// by reference. A loop also posts to itself, so a queue and a session never call each other
+// re-entrantly.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_LINK_POSTS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_LINK_POSTS_H
 

@@ -14,7 +14,7 @@ struct amqp_receiver {
     struct rt_list held;
     uint64_t settled_count;  // of the link, after this receiver's last settlement
 
-    // The terms for a claim. Their credit is what was given and is not used yet.
+    // The consumer's settings, for a claim. Their credit is what was given and is not used yet.
     struct amqp_consume consume;
     struct broker_replay_start former_start;  // in a stream, before the last delivery
     struct amqp_credit unsent_credit;
@@ -80,7 +80,8 @@ void amqp_receiver_credit(struct amqp_receiver *receiver, struct amqp_credit cre
     if (receiver->is_leaving || (!receiver->is_consumer && !receiver->start)) return;
     credit_add(&receiver->consume.credit, credit);
     credit_add(&receiver->unsent_credit, credit);
-    // A message that the caller releases next must not come back on the old credit.
+    // Sends a reduction at once, so that a message that the caller releases next does not come back
+    // on the old credit.
     if (credit.messages < 0 || credit.bytes < 0) return credit_send(&receiver->credit_flush);
     rt_flush_later(receiver->link->links->server->loop, &receiver->credit_flush);
 }
@@ -127,7 +128,8 @@ void amqp_receiver_get(struct amqp_receiver *receiver, struct amqp_completion co
 
 // DELIVERIES
 
-// A get or a cancel that was given up may still be followed by a delivery.
+// Returns whether the delivery is still expected. One may arrive after a get or a cancel was given
+// up.
 static bool delivery_is_wanted(const struct amqp_receiver *receiver,
                                const struct amqp_queue_event *event) {
     if (!receiver || receiver->is_closed) return false;
@@ -199,7 +201,8 @@ static void on_claimed(void *context, uint64_t cookie, const struct amqp_queue_e
     struct amqp_receiver *receiver = context;
     (void)cookie;
     receiver->claim = NULL;
-    // After a time-out the claim is still on its way, or the next pipe repeats it.
+    // A timeout does not end the consumer: the claim is still in flight, or the next pipe repeats
+    // it.
     if (answer->result != AMQP_QUEUE_OK && answer->result != AMQP_QUEUE_FAILED)
         consumer_lose(receiver);
 }
@@ -277,7 +280,8 @@ void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion 
     }
     receiver_ask(receiver, AMQP_REQUEST_CLOSE,
                  (struct amqp_completion){on_close_step, receiver, AMQP_REQUEST_CLOSE});
-    // Only a FLUSH behind the CLOSE confirms these failures. It keeps the link open for them.
+    // Counts a failure for each held message. Only a FLUSH after the CLOSE confirms these, and it
+    // keeps the link open for them.
     for (struct rt_list *node; (node = rt_list_pop_front(&receiver->held));)
         amqp_settlements_add_abandoned(link, rt_container_of(node, struct amqp_held, node));
     if (link->settled_count > settled_count)

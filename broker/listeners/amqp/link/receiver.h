@@ -14,10 +14,11 @@ struct amqp_receiver;
 struct amqp_held;  // an unsettled message; valid until it is settled or its receiver is closed
 
 struct amqp_receiver_events {
-    // Also for a get, just before its completion; `event->messages` is then the number that remain.
+    // Called for each delivery. For a get it is called just before the completion, and
+    // `event->messages` is the number of messages that remain.
     void (*delivered)(void *context, struct amqp_held *held, const struct amqp_queue_event *event);
-    // An accepted consumer has ended without a cancel: the queue was deleted, or has refused the
-    // consumer after a move. Its messages may still be settled. May be NULL for gets.
+    // Called when an accepted consumer has ended without a cancel: the queue was deleted, or has
+    // refused the consumer after a move. Its messages may still be settled. May be NULL for gets.
     void (*cancelled)(void *context);
 };
 
@@ -44,9 +45,9 @@ void amqp_receiver_settle(struct amqp_receiver *receiver, struct amqp_held *held
 // Completes when the acknowledgements so far are stored.
 void amqp_receiver_flush(struct amqp_receiver *receiver, struct amqp_completion completion);
 
-// Ends every receiver, in any state, and requeues its unsettled messages. No event follows, but
-// open completions still run. This one runs when the receiver's acknowledgements are stored and an
-// auto-delete is done.
+// Ends a receiver, whatever its state, and requeues its unsettled messages. No event follows, but
+// pending completions still run. `completion` runs when the receiver's acknowledgements are stored
+// and an auto-delete is done.
 void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion completion);
 
 #endif

@@ -135,7 +135,8 @@ void amqp_reply_send(struct amqp_server *server, struct rt_bytes space, struct r
         .address = {space, RT_BYTES_LITERAL(AMQP_REPLY_TO), fields[FIELD_SECRET]},
         .broker = RT_BYTES(&fields[FIELD_BROKER], sizeof(fields[0])),
         .loop = (uint32_t)fields[FIELD_LOOP]};
-    // The secret hash keeps a made-up address away from the links of queues and other boxes.
+    // The key is a secret hash, so that a made-up address cannot reach the link of a queue or of
+    // another box.
     uint64_t key =
         rt_siphash(links->hash_secret, rt_siphash(links->hash_secret, 0, space), address);
     struct amqp_link *link = amqp_link_get(links, key, &box);

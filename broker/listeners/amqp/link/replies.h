@@ -10,7 +10,7 @@
 #define AMQP_REPLY_TO "amq.rabbitmq.reply-to"
 
 struct amqp_reply_box;
-// Borrows the message. The session drops it if the client's output is full.
+// The callback borrows the message. The session drops it if the client's output is full.
 typedef void amqp_reply_fn(void *context, const struct amqp_message *message);
 
 // Only publishers of the namespace `space` reach the box.
@@ -22,8 +22,8 @@ void amqp_reply_box_close(struct amqp_reply_box *box);
 
 // Whether a routing key or the name of a queue begins with AMQP_REPLY_TO and a dot.
 bool amqp_reply_is_address(struct rt_bytes name);
-// The result is AMQP_QUEUE_OK if the box is open, and AMQP_QUEUE_DELETED if there is none. With a
-// NULL message it only finds that out. The caller limits how many replies are under way.
+// Sends a reply. The result is AMQP_QUEUE_OK if the box is open, and AMQP_QUEUE_DELETED if there is
+// none. With a NULL message it only checks that. The caller limits how many replies are in flight.
 void amqp_reply_send(struct amqp_server *server, struct rt_bytes space, struct rt_bytes address,
                      const struct amqp_message *message, struct amqp_completion completion);
 

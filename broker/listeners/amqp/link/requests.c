@@ -1,4 +1,5 @@
-// Keeps requests until their answer comes. Publishes have odd serials, and questions even ones.
+// Keeps requests until their answer comes. Publishes have odd serials, and other requests even
+// ones.
 #include "broker/listeners/amqp/core/tenants.h"
 #include "broker/listeners/amqp/link/link.h"
 
@@ -39,8 +40,8 @@ static void publish_send(const struct amqp_link *link, const struct publish *pub
     amqp_link_send(link, &request);
 }
 
-// A publish that was given up no longer counts against its publisher, but the queue still has it in
-// memory. So nothing more is sent until the queue has answered it.
+// Sends the unsent publishes, unless one that was given up is still unanswered: it no longer counts
+// against its publisher, but the queue still has it in memory.
 static void unsent_send(struct amqp_link *link) {
     if (link->state != AMQP_LINK_ATTACHED || link->overdue_sequence) return;
     rt_list_each (node, &link->unsent) {
@@ -69,7 +70,7 @@ static void publish_complete(struct publish *publish, const struct amqp_queue_ev
     rt_free(publish);
 }
 
-// The publish is the oldest one, unless the queue is about to end.
+// Completes the answered publish, which is the oldest one unless the queue is about to end.
 static void publish_answer(struct amqp_link *link, const struct amqp_queue_event *answer) {
     uint64_t sequence = answer->serial / 2;
     if (link->overdue_sequence && sequence >= link->overdue_sequence) {
@@ -87,7 +88,8 @@ static void publish_answer(struct amqp_link *link, const struct amqp_queue_event
     }
 }
 
-// The queues of a large message take turns. Its time begins anew with each copy that is stored.
+// Returns when the publish's timeout starts. The queues of a large message store it in turn, so its
+// timeout restarts with each copy that is stored.
 static uint64_t waits_since_ns(const struct amqp_link *link, const struct publish *publish) {
     bool has_progress = link->state == AMQP_LINK_ATTACHED && is_large(publish) &&
                         publish->asked_ns == link->links->large_asked_ns;
@@ -146,7 +148,8 @@ void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event 
     if (question) question_complete(link, question, answer);
 }
 
-// Questions go first, so that a repeated purge does not remove a later publish.
+// Other requests are resent before the publishes, so that a repeated purge does not remove a later
+// publish.
 void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count) {
     for (const struct amqp_question *at = link->questions; at; at = at->hh.next) {
         if (at->request.serial / 2 <= question_count) amqp_link_send(link, &at->request);
@@ -159,7 +162,8 @@ void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count) {
 void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result) {
     const struct amqp_queue_event answer = {.kind = AMQP_EVENT_ANSWER, .result = result};
     uint64_t age_ns = age_ms * RT_NS_PER_MS, last_serial = link->question_count * 2;
-    // A memory queue delays its answers for as long as it is full.
+    // Publishes to an attached memory queue do not time out: it delays its answers for as long as
+    // it is full.
     if (link->state != AMQP_LINK_ATTACHED || link->destination->topic.size) {
         publishes_give_up(link, &link->sent, age_ns, &answer);
         publishes_give_up(link, &link->unsent, age_ns, &answer);

@@ -6,9 +6,11 @@
 #include "runtime/digest/siphash.h"
 
 enum {
-    // A broker listens a moment before the others see its registration.
+    // How long an unregistered broker is waited for. A broker listens a moment before the others
+    // see its registration.
     UNLISTED_MS = 3000,
-    // A reply may be lost, and its publisher should not wait for a broker that has crashed.
+    // Attempts are limited, because a reply may be lost, and its publisher should not wait for a
+    // broker that has crashed.
     REPLY_ATTEMPTS = 7,
 };
 

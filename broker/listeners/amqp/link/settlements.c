@@ -5,7 +5,8 @@
 
 enum {
     FLUSH_COUNT = 1 << 15,  // so many settlements do not wait for the next tick
-    // Beyond this the oldest are forgotten, and a crash of the owner brings their messages back.
+    // Beyond this many, the oldest settlements are forgotten, and a crash of the owner brings their
+    // messages back.
     KEPT_MAX = 1 << 19,
 };
 

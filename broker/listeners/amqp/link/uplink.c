@@ -1,5 +1,5 @@
-// The end of a stream that makes the calls. It is freed after its first failure, and when it has no
-// pipes.
+// The uplink is the end of a stream that makes the calls. It is freed after its first failure, and
+// when it has no pipes.
 #include "broker/listeners/amqp/link/streams.h"
 #include "broker/listeners/amqp/link/wire.h"
 

@@ -234,7 +234,8 @@ static void event_read(struct rt_reader *r, struct amqp_queue_event *event,
 
 // ENCODING
 
-// The copies of a fan-out follow each other, so their message travels once.
+// Writes the packet's message. The packets of a fan-out follow each other, so their shared message
+// is sent only once.
 static void message_write(struct amqp_encoder *encoder, struct rt_writer *w,
                           const struct amqp_message *message) {
     const struct amqp_packet *next = amqp_packets_at(&encoder->waiting, 1);

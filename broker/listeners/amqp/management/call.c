@@ -35,7 +35,7 @@ static void call_end(struct broker_steps *steps, rt_err err) {
     broker_steps_end(steps);
 }
 
-// Printing and freeing long lists would stall the loop.
+// Runs on a worker, because printing and freeing long lists would stall the loop.
 static void values_release(struct broker_steps *steps) {
     struct amqp_call *call = rt_container_of(steps, struct amqp_call, steps);
     if (call->is_of_port && call->answer) {
@@ -119,7 +119,8 @@ static bool is_over_limits(const struct amqp_call *call) {
     return (call->text.size && bytes > BODIES_BYTES_MAX) || of_role > ROLE_CALLS_MAX;
 }
 
-// These flags prevent a change, so a value such as "True" or "1" must not count as false.
+// Refuses invalid values of the flags that prevent a change, so that "True" or "1" does not count
+// as false.
 static void guards_check(struct amqp_call *call) {
     static const char *const guards[] = {"if-empty", "if-unused", "dry-run", NULL};
     struct amqp_members query = {.object = call->arguments, .arena = &call->arena};
@@ -185,7 +186,7 @@ struct rt_bytes amqp_call_exchange(const struct amqp_call *call, const char *arg
     return amqp_member_bytes(call->arguments, argument);
 }
 
-// The parser has each string twice while it reads it.
+// The charge allows for the parser holding each string twice while it reads it.
 struct rt_bytes amqp_call_admit_json(struct amqp_call *call, size_t values_max) {
     struct rt_charge *charge = &call->body_charge;
     struct rt_bytes text = call->text;

@@ -95,7 +95,7 @@ struct amqp_call {
 // The caller initialises the principal, and always starts the call.
 struct amqp_call *amqp_call_new(struct amqp_calls *calls, const struct amqp_operation *operation);
 void amqp_call_start(struct amqp_call *call);
-// Defers `ended` when no call is left. The server is stopping.
+// Called when the server is stopping. Defers `ended` when no call is left.
 void amqp_calls_close(struct amqp_calls *calls, struct rt_task *ended);
 
 void amqp_call_await(struct amqp_call *call);
@@ -109,7 +109,7 @@ json_t *amqp_call_keep(struct amqp_call *call, json_t *value);
 // Only the first refusal counts.
 void amqp_call_refuse(struct amqp_call *call, int status, const char *format, ...) RT_PRINTF(3, 4);
 void amqp_call_refuse_error(struct amqp_call *call, const struct proto_amqp_error *error);
-// The 404 for the argument "name"; `kind` is "queue" or the like.
+// Refuses with 404 for the argument "name"; `kind` is "queue" or the like.
 void amqp_call_refuse_missing(struct amqp_call *call, const char *kind);
 
 const char *amqp_call_argument(const struct amqp_call *call, const char *name);  // or NULL

@@ -241,14 +241,15 @@ static void parameter_read(struct amqp_definitions *file, struct amqp_definition
     item_check(file, item, object);
 }
 
-// USERS AND PERMISSIONS are no items, since the topology does not have them.
+// USERS AND PERMISSIONS do not become items, since the topology does not have them.
 
 static void user_read(struct amqp_definitions *file, struct amqp_definition *item, json_t *object) {
     struct amqp_members members = {.object = object, .arena = file->arena};
     item->request.name = amqp_members_short(&members, "name", NULL);
     item->is_left_out = true;
     json_t *edit = amqp_user_edit(&members, item->request.name);
-    // A template of definitions may have a variable for a hash. A missing user widens no right.
+    // Skips an invalid user, which widens no right. A template of definitions may have a variable
+    // in place of a hash.
     if (!edit)
         return sentence_add(file->is_strict ? file->faults : file->notes, item,
                             rt_arena_print(file->arena, "not imported: %s", members.fault));
@@ -267,7 +268,8 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
     json_array_append_new(file->users, edit);
 }
 
-// Without its topic permission a user could use every key, so an invalid one permits none.
+// Reads a permission. An invalid topic permission is replaced by one that permits no key, because
+// without any the user could use every key.
 static void permission_read(struct amqp_definitions *file, struct amqp_definition *item,
                             json_t *object) {
     struct amqp_members members = {.object = object, .arena = file->arena}, patterns = members;

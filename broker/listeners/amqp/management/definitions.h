@@ -38,7 +38,7 @@ struct amqp_definitions {
     bool has_several_vhosts;
 };
 
-// RT_EINVAL: the text is no file of definitions.
+// Fails with RT_EINVAL if the text is not a file of definitions.
 rt_err amqp_definitions_read(struct amqp_definitions *file, struct rt_bytes text,
                              struct rt_why *why);
 // Appends a sentence about the item to `list`, and leaves the item out.

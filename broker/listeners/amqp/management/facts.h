@@ -16,7 +16,7 @@
 #include "broker/listeners/amqp/core/server.h"
 #include "runtime/json/json.h"
 
-// What a question can be about. "name" selects a queue, an exchange or a connection.
+// The subjects that a request can ask about. "name" selects a queue, an exchange or a connection.
 #define AMQP_ABOUT_QUEUES "queues"
 // A row for each vhost with open queues: the sums of their counts, and "checksum" of meters.h.
 #define AMQP_ABOUT_SUMS "sums"
@@ -27,7 +27,7 @@
 #define AMQP_ABOUT_TOTALS "totals"        // one row with the numbers of connections and channels
 #define AMQP_ABOUT_CLOSING "closing"      // closes connections; one row if there were any
 
-// The question may be any JSON object.
+// Appends this loop's facts for the request, which may be any JSON object.
 void amqp_facts_answer(struct amqp_server *server, const json_t *question, struct rt_buf *answer);
 // The member "id" of a queue's row.
 json_t *amqp_queue_id_json(uint64_t id);

@@ -71,7 +71,8 @@ static bool end_exists(const struct amqp_vhost *vhost, bool is_exchange, struct 
                        : amqp_queue_find(vhost, name) != NULL;
 }
 
-// An end that the vhost has already stays as it is, whatever the file says.
+// Checks a binding against its ends. An exchange or queue that the vhost already has stays as it
+// is, whatever the file says.
 static enum proto_amqp_code binding_check(const struct amqp_vhost *vhost,
                                           const struct amqp_definition *item,
                                           struct proto_amqp_error *error) {
@@ -107,7 +108,8 @@ static const char *item_fault(struct amqp_call *call, const struct amqp_definiti
     return rt_arena_optional_text(&call->arena, amqp_error_explanation(&guard.error));
 }
 
-// The file's password would lock the operator out, or give the whole cluster to another user.
+// Leaves out users with the name of a superuser or proxy. The file's password would lock the
+// operator out, or give the whole cluster to another user.
 static void superusers_leave_out(struct amqp_call *call, struct amqp_definitions *file) {
     json_t *others = amqp_call_keep(call, json_array()), *edit;
     const bool authorizes = broker_service_authorizes(call->server->service);
@@ -142,8 +144,9 @@ static rt_err edits_admit(const struct broker_config *config, const json_t *edit
     return err;
 }
 
-// They go together, since a permission without its topic permissions would allow more. Where
-// clients log in, the imported users would have all rights, so the caller has to agree.
+// Leaves out all permissions if one is not admitted, since a permission without its topic
+// permissions would allow more. Where clients log in, the imported users would then have all
+// rights, so the caller has to agree.
 static void permissions_leave_out(struct amqp_call *call, struct amqp_definitions *file) {
     const struct broker_config *config = call->server->service->config;
     struct rt_why why = {{0}};
@@ -211,8 +214,8 @@ static void on_topic_checked(struct broker_partitions_query *query, rt_err err) 
     amqp_call_arrive(slot->call);
 }
 
-// A queue subscribes when it first opens, and would miss the messages that existing topics get
-// until then. A queue without a topic stays closed: the first producer opens it.
+// Opens the queue if its topic exists: a queue subscribes when it first opens, and would miss that
+// topic's messages until then. Otherwise it stays closed until the first producer opens it.
 static void queue_open_if_needed(struct slot *slot, const struct amqp_queue_definition *queue) {
     struct broker_name topic;
     if (!queue->topic.size || broker_name_parse(queue->topic, &topic)) return;
@@ -300,7 +303,7 @@ static void on_edited(struct amqp_scope *scope, const struct broker_manage_resul
                      AMQP_TEXT(name), name.size ? ": " : "", reason);
 }
 
-// Returns false if no edit is left. Hashing a password in clear takes long.
+// Starts the next edits; returns false if none is left. Hashing a cleartext password takes long.
 static bool edits_start(struct amqp_scope *scope, enum broker_manage_action action,
                         const json_t *edits) {
     struct import *import = scope->call->state;

@@ -15,7 +15,8 @@ enum { PAGE_ROWS = 100, PAGE_ROWS_MAX = 500, COLUMNS_MAX = 100, MATCH_SECONDS_MA
 
 // FILTERING
 
-// In a pattern the letter behind a backslash keeps its case, since \D is not \d.
+// Returns the text in lower case. In a pattern the letter after a backslash keeps its case, since
+// \D is not \d.
 static const char *lowered(struct rt_bytes text, bool is_pattern, struct rt_arena *arena) {
     char *copy = rt_arena_text(arena, text);
     for (size_t i = 0; i < text.size; i++) {

@@ -7,7 +7,7 @@
 #include "broker/listeners/amqp/management/routes.h"
 #include "broker/service/operator_call.h"
 
-// Only the first loop has one.
+// The state of the management API. Only the first loop has one.
 struct amqp_management {
     struct amqp_calls calls;
     struct broker_operator_door door;
@@ -15,7 +15,8 @@ struct amqp_management {
 
 // REQUESTS OF THE ADMIN API
 
-// The admin API has checked the credentials, so a denial is not a request for others.
+// Turns 401 into 403: the admin API has checked the credentials, so a denial must not ask for other
+// ones.
 static void on_reply(struct amqp_call *call) {
     struct broker_operator_call *passed = call->caller;
     if (!call->reason)

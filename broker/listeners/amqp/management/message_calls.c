@@ -145,7 +145,8 @@ static void on_delivered(void *context, struct amqp_held *held,
     rt_buf_fini(&scratch);
 }
 
-// The messages are answered even if their settlement has failed, since it may have taken effect.
+// The response has the messages even if their settlement has failed, since it may have taken
+// effect.
 static void on_closed(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
     (void)cookie;
     (void)answer;

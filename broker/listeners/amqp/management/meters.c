@@ -10,7 +10,8 @@
 #include "runtime/utf8.h"
 
 struct statistic {
-    // In JSON; NULL: it is not there. Only a total has details, which hold its rate.
+    // The names in JSON, or NULL if the statistic is not shown there. Only a total has details,
+    // which hold its rate.
     const char *member, *details;
     const char *metric, *help;  // NULL: none
 };
@@ -188,7 +189,7 @@ static void sample_take(struct amqp_meters *meters, const struct sample *sample,
         meter->key = key;
         HASH_ADD(hh, meters->table, key, sizeof(key), meter);
     }
-    // Two names that are not UTF-8 could get the same label.
+    // A name that is not UTF-8 gets no series, because two such names could get the same label.
     if (is_lasting && !meter->series && meters->metrics_left > 0 &&
         rt_utf8_valid_size(sample->name) == sample->name.size)
         series_register(meters, meter, sample);

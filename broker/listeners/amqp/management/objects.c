@@ -76,7 +76,7 @@ json_t *amqp_binding_properties_key(struct rt_bytes key, struct rt_bytes argumen
 
 // READING
 
-// Erlang writes empty arguments as []. Arguments of another wrong form are refused later.
+// Erlang writes empty arguments as []. Arguments of any other wrong form are refused later.
 void amqp_queue_type_add(json_t *queue, const char *type) {
     json_t *arguments = json_object_get(queue, "arguments");
     if (amqp_member_is(arguments, "x-queue-type", "undefined"))

@@ -12,8 +12,8 @@ extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge
 // Sets the rows to counts and rates whose sums are those of all queues. Each row has "vhost", and
 // stands for one or more of its queues. It has no counts if they are not known.
 void amqp_step_sum_queues(struct amqp_call *call);
-// Returns the queue that the request names, unless it is missing, exclusive or the caller may not
-// do that with it (BROKER_OP_READ or BROKER_OP_DELETE); the call is then refused.
+// Returns the queue that the request names. Refuses the call instead if the queue is missing or
+// exclusive, or the caller may not do `operation` (BROKER_OP_READ or BROKER_OP_DELETE) on it.
 const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call,
                                                     enum broker_operation operation);
 // The call waits for the answer, and is refused unless the request succeeds.

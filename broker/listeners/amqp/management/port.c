@@ -13,7 +13,8 @@ struct request {
 
 // ANSWERS
 
-// As in the admin API: a refusal, or a change that was or may have been made.
+// Writes an audit line, as in the admin API: for a refusal, or a change that was or may have been
+// made.
 static void request_audit(const struct request *request, int status) {
     const struct amqp_call *call = request->call;
     const char *last = strrchr(request->base.route->pattern, '/');
@@ -103,7 +104,8 @@ static void arguments_read(const struct request *request, struct amqp_call *call
         argument_set(call, "topics", "true");
 }
 
-// The header may be passed on to a broker of Apache Pulsar, which takes no token as a password.
+// Returns the Authorization header, with a token as "Bearer": it may be passed on to a broker of
+// Apache Pulsar, which takes no token as a password.
 static const char *authorization_of(const struct request *request,
                                     const struct broker_identity *identity) {
     const struct rt_bytes token = identity->data;

@@ -16,7 +16,7 @@ static void version_answer(struct amqp_call *call) {
     call->answer = rt_json_text(rt_bytes_of(call->server->settings->version));
 }
 
-// Those of RabbitMQ's flags whose features clients find here. None can be switched off.
+// Lists those of RabbitMQ's feature flags that this broker supports. None can be switched off.
 static void features_answer(struct amqp_call *call) {
     static const char *const features[][2] = {
         {"detailed_queues_endpoint", "The path /api/queues/detailed"},
@@ -87,7 +87,8 @@ static void ports_collect(const struct amqp_call *call, const struct protocol *p
 
 // HEALTH CHECKS
 
-// Opening a vhost takes a round trip to the leader of the metadata service.
+// Reaching this step proves health, because opening a vhost takes a round trip to the leader of the
+// metadata service.
 static void health_answer(struct amqp_call *call) {
     call->answer = json_pack("{s:s}", "status", "ok");
 }

@@ -79,7 +79,7 @@ static void policies_add(json_t *row, const struct amqp_queue_definition *queue)
     const char *key;
     json_object_foreach(limits, key, limit) {
         const json_t *given = json_object_get(effective, key);
-        // A negative number is no limit.
+        // A negative limit means unlimited; the cast makes it compare as the largest.
         if (!json_is_integer(given) ||
             (uint64_t)json_integer_value(limit) < (uint64_t)json_integer_value(given))
             json_object_set(effective, key, limit);
@@ -163,8 +163,8 @@ static void fanout_start(struct amqp_call *call, amqp_step *next) {
     call->next = next;
 }
 
-// Rows without a state belong to queues that were deleted meanwhile. An autoscaler would take a
-// missing count for 0, so its two kinds of request fail instead.
+// Drops the rows without a state: their queues were deleted meanwhile. If a queue is down, a
+// request by name or regex fails, since an autoscaler would take a missing count for 0.
 static void counting_end(struct amqp_call *call) {
     const struct counting *counting = call->state;
     json_t *rows = amqp_call_keep(call, json_array());
@@ -196,7 +196,8 @@ static void on_stats(void *context, uint64_t cookie, const struct amqp_queue_eve
     amqp_call_arrive(call);
 }
 
-// A failure takes long, so no further batch follows it.
+// Asks the next batch of idle queues for statistics. Stops after a failure, since each failure
+// takes long.
 static void idle_queues_ask(struct amqp_call *call) {
     static const struct amqp_queue_request request = {.kind = AMQP_REQUEST_STATS};
     struct counting *counting = call->state;

@@ -39,7 +39,8 @@ bool amqp_call_lacks_tags(const struct amqp_call *call) {
                              &user, NULL);
 }
 
-// A tag counts only in vhosts where the caller has a permission: others may be another tenant's.
+// Adds the rights that the caller's tags give. A tag counts only in vhosts where the caller has a
+// permission, since other vhosts may be another tenant's.
 static unsigned rights_with_tags(const struct amqp_call *call, unsigned rights) {
     if (rights & AMQP_RIGHT_MANAGE) return rights | TAG_RIGHTS;
     if (!(rights & AMQP_RIGHT_RULED)) return rights;

@@ -9,7 +9,7 @@
 #define amqp_scopes_each(scope, call)                                     \
     for (struct amqp_scope *scope = amqp_scope_next(call, NULL); (scope); \
          (scope) = amqp_scope_next(call, scope))
-// Walks through the scopes that have a vhost, from NULL to NULL.
+// Returns the next scope that has a vhost, or NULL at the end. Pass NULL to get the first.
 struct amqp_scope *amqp_scope_next(const struct amqp_call *call, struct amqp_scope *after);
 
 // Opens the vhost that the request names. If it names none, opens all in which the caller has the
@@ -24,7 +24,8 @@ void amqp_step_create_vhosts(struct amqp_call *call);
 struct amqp_guard amqp_scope_guard(const struct amqp_scope *scope);
 // The bits of enum amqp_right that the caller's tags give.
 unsigned amqp_call_tag_rights(const struct amqp_call *call);
-// Whether the caller is a user of the cluster to whom only a grant or a tenant opens this API.
+// Whether the caller is a stored user of the cluster with no management tag and no superuser
+// rights. Only a grant or a tenant role opens this API to such a user.
 bool amqp_call_lacks_tags(const struct amqp_call *call);
 
 struct amqp_scope *amqp_cluster_scope(struct amqp_call *call);  // for requests without a namespace
@@ -32,7 +33,7 @@ struct amqp_scope *amqp_cluster_scope(struct amqp_call *call);  // for requests 
 typedef void amqp_managed_fn(struct amqp_scope *scope, const struct broker_manage_result *result);
 void amqp_scope_manage(struct amqp_scope *scope, enum broker_manage_action action,
                        amqp_managed_fn *done);
-// The same with the request's `value`, whose reference it takes over.
+// Like amqp_scope_manage, with a `value` for the request. Takes over the reference to `value`.
 void amqp_scope_manage_value(struct amqp_scope *scope, enum broker_manage_action action,
                              json_t *value, amqp_managed_fn *done);
 void amqp_scope_refuse(struct amqp_scope *scope, const struct broker_manage_result *result);

@@ -110,8 +110,8 @@ void amqp_step_export_permissions(struct amqp_call *call) {
 
 // EDITS
 
-// Sets the status from the one result. Several are of removals, and a missing user is no error
-// then.
+// Sets the status from the result of the edit. Only removals come with several results, and a
+// missing user is no error then.
 static void on_edited(struct amqp_scope *scope, const struct broker_manage_result *result) {
     struct amqp_call *call = scope->call;
     if (result->error)
@@ -142,7 +142,7 @@ static void users_collect(struct amqp_call *call) {
     walk_start(call, (struct walk){.visit = user_visit, .rows = call->rows});
 }
 
-// The rows are the permissions of all vhosts.
+// Collects the users without any permission. On entry the rows are the permissions of all vhosts.
 static void idle_users_collect(struct amqp_call *call) {
     json_t *permitted = amqp_call_keep(call, json_object()), *row;
     size_t i;
@@ -153,7 +153,8 @@ static void idle_users_collect(struct amqp_call *call) {
     walk_start(call, (struct walk){.visit = user_visit, .rows = call->rows, .left_out = permitted});
 }
 
-// A superuser is shown with the tag administrator, so it ends with that tag.
+// Creates or updates a user. A superuser is shown with the tag administrator, so tags that lack it
+// clear the superuser flag.
 static void user_put(struct amqp_call *call) {
     struct amqp_members members = {.object = call->body, .arena = &call->arena};
     json_t *edit = amqp_user_edit(&members, user_argument(call));

@@ -40,7 +40,7 @@ json_t *amqp_permission_json(const struct broker_rabbitmq_permission *permission
 
 // USERS
 
-// RabbitMQ before 3.9 has the tags in one text, between commas.
+// Reads the tags. RabbitMQ before 3.9 has them in one comma-separated string.
 static json_t *tags_read(struct amqp_members *members) {
     const json_t *given = json_object_get(members->object, "tags");
     if (!given || json_is_null(given)) return NULL;
@@ -59,7 +59,8 @@ static json_t *tags_read(struct amqp_members *members) {
     return tags;
 }
 
-// Without a member for it, the password stays as it is. An empty one is removed.
+// Reads the password into `edit`. If the object has no password member, the password stays as it
+// is. An empty password removes it.
 static void password_read(struct amqp_members *members, json_t *edit) {
     const json_t *object = members->object;
     const char *name = json_object_get(object, "geminga_hash") ? "geminga_hash" : "password_hash";

@@ -14,7 +14,7 @@ json_t *amqp_user_json(struct rt_bytes name, json_t *tags, const json_t *passwor
 json_t *amqp_permission_json(const struct broker_rabbitmq_permission *permission,
                              struct rt_bytes user, const char *vhost);
 
-// These two return NULL after a fault.
+// These two return NULL if a member is invalid; `members` then has the fault.
 json_t *amqp_user_edit(struct amqp_members *members, struct rt_bytes name);
 // `verb` is "add" or "remove".
 json_t *amqp_permission_edit(struct amqp_members *members, struct rt_bytes user, const char *verb,
@@ -22,7 +22,7 @@ json_t *amqp_permission_edit(struct amqp_members *members, struct rt_bytes user,
 struct broker_rabbitmq_permission amqp_permission_read(struct amqp_members *members,
                                                        bool is_of_topics);
 
-// Whether the edit gives `guest` the password that every RabbitMQ begins with.
+// Whether the edit gives `guest` RabbitMQ's default password.
 bool amqp_user_is_default(const json_t *edit);
 
 #endif

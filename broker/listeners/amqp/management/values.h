@@ -23,22 +23,22 @@ struct amqp_members {
     const char *fault;  // in the arena; NULL: none
 };
 void amqp_members_fail(struct amqp_members *members, const char *name, const char *fault);
-// Borrows from the object. Without a `fallback` the member is required.
+// Returns a string member, borrowed from the object. Without a `fallback` the member is required.
 struct rt_bytes amqp_members_text(struct amqp_members *members, const char *name,
                                   const char *fallback);
-// The same for at most 255 bytes.
+// Like amqp_members_text, for a string of at most 255 bytes.
 struct rt_bytes amqp_members_short(struct amqp_members *members, const char *name,
                                    const char *fallback);
 bool amqp_members_flag(struct amqp_members *members, const char *name, bool fallback);
 // An absent member is 0.
 int64_t amqp_members_integer(struct amqp_members *members, const char *name, int64_t least,
                              int64_t most);
-// Erlang writes an empty table as [].
+// Reads a member as a table. Also accepts [], which is how Erlang writes an empty table.
 struct rt_bytes amqp_members_table(struct amqp_members *members, const char *name);
 struct proto_amqp_properties amqp_members_properties(struct amqp_members *members,
                                                      const char *name);
 
-// The arguments are encoded and valid.
+// The parameters of these two must be valid AMQP encodings.
 json_t *amqp_table_json(struct rt_bytes table);
 json_t *amqp_properties_json(struct rt_bytes properties);
 

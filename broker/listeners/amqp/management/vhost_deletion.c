@@ -66,7 +66,7 @@ static void deletion_pause(struct deletion *deletion, uint64_t pause_ms) {
     rt_timer_after(&deletion->pause, pause_ms * RT_NS_PER_MS);
 }
 
-// The topic of a deleted queue may outlast it for a moment.
+// Retries while the namespace is in use: a deleted queue's topic may outlast it for a moment.
 static void on_namespace_deleted(struct amqp_scope *scope,
                                  const struct broker_manage_result *result) {
     struct deletion *deletion = scope->call->state;

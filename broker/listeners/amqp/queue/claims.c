@@ -2,7 +2,8 @@
 
 #include "broker/listeners/amqp/queue/dead_letters.h"
 
-// After a crash the notes may lack the latest consumers.
+// After a crash (`is_exact` is false) `notes` may lack the latest consumers, so the number to wait
+// for is unknown.
 void amqp_grace_begin(struct amqp_queue *queue, struct amqp_backlog_notes notes, bool is_exact) {
     queue->grace.noted = notes;
     queue->grace.missing = is_exact ? notes.holders : UINT32_MAX;
@@ -20,8 +21,9 @@ void amqp_grace_check(struct amqp_queue *queue) {
         queue->grace.end_ns = 0;
 }
 
-// The last owner's number stays for half of the grace time, in case the queue moves again at once.
-// If it stayed longer, frequent moves and one dead consumer could pause the queue without end.
+// Keeps the previous owner's consumer count for half of the grace time, in case the queue moves
+// again at once. If it were kept longer, frequent moves and one dead consumer could pause the queue
+// forever.
 void amqp_grace_note(struct amqp_queue *queue) {
     struct amqp_backlog_notes *noted = &queue->grace.noted;
     if (!queue->backlog->kind->note) return;
@@ -65,7 +67,7 @@ static bool claim_grant(struct amqp_queue_consumer *consumer, struct amqp_messag
         if (!queue->grace.end_ns) return false;
         queue->taken.ended_total++;
     }
-    // A consumer that has lost a message and got it again claims it twice. One of the two is lost.
+    // A consumer that has lost a message and got it again claims it twice. The second claim fails.
     if (taken->place == AMQP_PLACE_HELD && (taken->holder != consumer || !taken->awaits_claim))
         return false;
     amqp_queue_consumer_hold(consumer, taken);

@@ -10,8 +10,8 @@ void amqp_grace_check(struct amqp_queue *queue);
 // Tells the backlog how many consumers the next owner has to wait for.
 void amqp_grace_note(struct amqp_queue *queue);
 
-// Returns the consumer for a request, which is created or taken from an earlier attachment if
-// necessary. NULL: a later attachment has it.
+// Returns the consumer with this id, creating it or taking it from an earlier attachment if
+// necessary. Returns NULL if a later attachment has it.
 struct amqp_queue_consumer *amqp_claim_consumer(struct amqp_attachment *attachment, uint64_t id);
 // Does nothing if the message is gone or being dead-lettered, or if another consumer holds it.
 void amqp_claim_message(struct amqp_queue_consumer *consumer, struct amqp_message_id id);

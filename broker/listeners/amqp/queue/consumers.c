@@ -2,8 +2,9 @@
 
 #include <assert.h>
 
-// THE LINE. It is ordered by priority and turn. As in RabbitMQ, a consumer without room leaves it
-// only when its turn comes. With a single active consumer it is the order of succession instead.
+// THE LINE of consumers is ordered by priority, then turn. As in RabbitMQ, a consumer without
+// capacity leaves the line only when its turn comes. With a single active consumer, the line is the
+// order of succession instead.
 
 static bool consumer_precedes(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b) {
     const struct amqp_queue_consumer *x = rt_container_of(a, struct amqp_queue_consumer, node);
@@ -43,8 +44,9 @@ struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue) 
     return consumer;
 }
 
-// Consumers that share the prefetch of a channel are all offered its room, and release what arrives
-// too late. If that counted as a turn, the same consumer would come first each time.
+// Gives a consumer its turn back. Consumers that share a channel's prefetch are all offered its
+// capacity, and release deliveries that arrive too late. If those counted as a turn, the same
+// consumer would come first each time.
 static void turn_give_back(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
     if (consumer->role != AMQP_ROLE_SUBSCRIBER || consumer->is_owed_turn ||
         queue->terms->has_single_active_consumer)
@@ -155,7 +157,8 @@ static void activation_tell(const struct amqp_queue_consumer *consumer) {
     amqp_attachment_tell(consumer->attachment, &event);
 }
 
-// An outranked consumer gets no more messages, and stays active until it has settled all.
+// Elects the single active consumer. An outranked one gets no more messages, but stays active until
+// it has settled all that it holds.
 static void active_elect(struct amqp_queue *queue) {
     struct amqp_queue_consumer *former = queue->consumers.sole;
     if (former) room_update(queue, former);
@@ -188,7 +191,8 @@ void amqp_queue_consumer_decide(struct amqp_queue_consumer *consumer) {
     queue->consumers.has_had_one = true;
     line_join(queue, consumer);
 
-    // A consumer that was outranked still says that it was active.
+    // An outranked consumer also reports `was_active`, so in the grace time the higher priority
+    // wins.
     struct amqp_queue_consumer *rival = queue->consumers.sole;
     bool is_active = queue->terms->has_single_active_consumer && terms->was_active &&
                      (!rival || (queue->grace.end_ns && terms->priority > rival->terms.priority));
@@ -271,7 +275,8 @@ void amqp_queue_consumer_settle(struct amqp_queue_consumer *consumer, struct amq
         consumer->lost_count--;
 }
 
-// The link has lost either the delivery or the requeue of such a message.
+// For an unclaimed message the link has lost either the delivery or the requeue, so it counts as
+// redelivered.
 void amqp_queue_consumer_release_unclaimed(struct amqp_queue_consumer *consumer) {
     rt_list_each_safe (node, &consumer->unclaimed) {
         struct amqp_taken *taken = rt_container_of(node, struct amqp_taken, link);

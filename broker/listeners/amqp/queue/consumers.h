@@ -23,8 +23,8 @@ struct amqp_queue_consumer {
     struct rt_list held;       // in the order of delivery
     struct rt_list unclaimed;  // held since an earlier attachment
     uint64_t held_count;       // of both lists
-    // Messages that it has claimed too late, or got from a stream. They use its prefetch until the
-    // client settles them.
+    // The number of messages that it claimed too late or got from a stream. They count against its
+    // prefetch until the client settles them.
     uint64_t lost_count;
     uint64_t busy_ns;  // its last settlement, or the first delivery after it had settled all
     uint32_t open_gets;
@@ -41,16 +41,18 @@ struct amqp_queue_consumer {
 
 void amqp_queue_consumers_init(struct amqp_queue *queue);
 void amqp_queue_consumers_fini(struct amqp_queue *queue);  // requeues nothing
-// Decides about applicants and the single active consumer, unless they have to wait.
+// Accepts or refuses new consumers and elects the single active one. Does nothing in the grace time
+// or during a deletion.
 void amqp_queue_consumers_admit(struct amqp_queue *queue);
-// Returns the consumer whose turn it is, and ends that turn. Some consumer has room.
+// Returns the consumer whose turn it is, and ends that turn. At least one consumer must have
+// capacity.
 struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue);
 
 struct amqp_queue_consumer *amqp_queue_consumer_find(const struct amqp_queue *queue, uint64_t id);
 struct amqp_queue_consumer *amqp_queue_consumer_add(struct amqp_attachment *attachment,
                                                     uint64_t id);
-// The caller reviews a consumer after it has changed it or used the functions below. This frees a
-// holder without messages.
+// Call this after changing a consumer or using the functions below. It frees a consumer that
+// remained only to hold messages and has none left.
 void amqp_queue_consumer_review(struct amqp_queue_consumer *consumer);
 
 void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,

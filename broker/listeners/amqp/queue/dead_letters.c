@@ -16,13 +16,13 @@ enum {
     LETTER_BYTES_MAX = 4 << 20,
     // Refused publishes cannot wait in the backlog, so they may exceed the limits above.
     REFUSED_BYTES_MAX = 16 << 20,
-    // So many failed messages are tried in each round, and two more for each success among them.
+    // The number of failed messages retried in each round. Each success among them allows two more.
     RETRY_PROBES = 32,
     WARNING_INTERVAL_S = 60,
     KNOWN_TARGETS = 16
 };
 
-// The queues that have stored a dead message.
+// The target queues that have stored a copy of a dead message.
 struct amqp_copies {
     size_t count;
     uint64_t queues[];  // ids, ascending between two attempts
@@ -103,14 +103,15 @@ static bool letters_may_begin(const struct amqp_queue *queue) {
 
 // DENIALS. A Deny on a topic of the queue holds for its dead letters.
 
-// A tied target also writes to the topic of x-pulsar-topic, and a Deny on that topic closes the
-// target's own topic too.
+// Returns the topic whose Deny rules count for `target`. A target with x-pulsar-topic also writes
+// to that topic, and a Deny on it closes the target's own topic too.
 static struct rt_bytes topic_of(const struct amqp_queue_definition *target) {
     if (!target) return RT_BYTES_LITERAL("");
     return target->terms.pulsar_topic.size ? target->terms.pulsar_topic : target->topic;
 }
 
-// With no target, whether the queue's messages are under no Deny at all.
+// Whether `target` is under every Deny that the queue's messages are under. If `target` is NULL,
+// whether those messages are under no Deny at all.
 static bool keeps_denials(struct amqp_dead_letters *letters,
                           const struct amqp_queue_definition *target) {
     const struct amqp_queue *queue = letters->queue;
@@ -223,7 +224,7 @@ static void on_parked(struct amqp_backlog_op *op, rt_err err) {
     rt_free(parking);
 }
 
-// Returns false if the message can be acknowledged at once.
+// Starts parking a dead message. Returns false if it can be acknowledged at once instead.
 static bool parking_start(struct amqp_queue *queue, struct amqp_taken *taken) {
     if (!amqp_taken_may_park(queue, taken)) return false;
     struct parking *parking = rt_alloc(sizeof(*parking));
@@ -308,16 +309,16 @@ static void on_copy_answered(void *context, uint64_t target,
         }
     } else if (answer->result != AMQP_QUEUE_DELETED ||
                (letter->taken && (!letter->is_retry || letter->has_choice))) {
-        // Another broker may have declared a deleted target again, or an exchange would choose
-        // another. So the letter is routed anew.
+        // The letter is routed again: another broker may have redeclared a deleted target, or an
+        // exchange would now choose another target.
         letter->has_failed = true;
         letter->is_in_doubt |= answer->result == AMQP_QUEUE_FAILED;
     }
     if (--letter->answers_missing == 0) letter_end(letter);
 }
 
-// A restored cluster uses ids of messages again, so the time belongs to the identity. After a seek
-// a message dies anew.
+// Returns the letter's identity. It includes the time, since a restored cluster reuses message ids.
+// After a seek a message is dead-lettered anew.
 static struct amqp_letter letter_describe(const struct letter *letter) {
     const struct amqp_queue *queue = letter->letters->queue;
     const struct amqp_taken *taken = letter->taken;
@@ -370,7 +371,8 @@ static const struct amqp_message *letter_compose(const struct letter *letter) {
                                     &death);
 }
 
-// Publishes the copies, if there are any. False: the letter waits for its body, a sync or its turn.
+// Publishes the copies, if there are any. Returns false if the letter has to wait for its body, a
+// sync or its turn.
 static bool letter_route(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
     struct amqp_taken *taken = letter->taken;
@@ -449,14 +451,16 @@ void amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_m
                                    const struct amqp_publish_origin *origin,
                                    struct amqp_passing *passing) {
     struct amqp_dead_letters *letters = letters_of(queue);
-    // A refused publish has no place to wait for a target that lacks a Deny.
+    // A refused publish cannot wait for a target that lacks a Deny, so it is dropped under any
+    // Deny.
     if (letters->bytes >= REFUSED_BYTES_MAX || !keeps_denials(letters, NULL) ||
         !rt_budget_admits(queue->tenant->budgets[AMQP_POOL_FLIGHT], message->body.size))
         return;
     struct letter *letter = letter_new(letters, amqp_message_footprint(message));
     letter->refused = amqp_message_compact(rt_loop_slabs(queue->server->loop), message);
     if (passing) {
-        // Its sender may try again, and the targets that have it by then recognise the identity.
+        // The sender may retry. Targets that have stored the letter by then recognise this
+        // identity.
         letter->of_refused =
             (struct amqp_letter){rt_siphash(queue->id, origin->identity, RT_BYTES_LITERAL("")),
                                  origin->is_repeat || origin->is_copy};

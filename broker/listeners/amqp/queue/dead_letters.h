@@ -11,19 +11,20 @@ void amqp_dead_letters_send(struct amqp_queue *queue);
 // Whether one more message would be sent at once, so that its body is worth keeping.
 bool amqp_dead_letters_have_room(const struct amqp_queue *queue);
 
-// The outcome of the attempt for a refused publish. The queue is woken when it ends.
+// The outcome of the attempt to dead-letter a refused publish. The queue is woken when it ends.
 struct amqp_passing {
     struct amqp_passing **attempt;  // NULL unless it is under way
     bool is_stored;                 // by each target, and there is one
 };
-// Makes one attempt for a publish that the queue has refused, unless too many are under way.
-// `passing` is zero or NULL, and is borrowed until the attempt ends or is abandoned.
+// Makes one attempt to dead-letter a refused publish, unless too many are under way. `passing` is
+// zeroed or NULL, and is borrowed until the attempt ends or is abandoned.
 void amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message,
                                    const struct amqp_publish_origin *origin,
                                    struct amqp_passing *passing);
 void amqp_passing_abandon(struct amqp_passing *passing);
 
-// Whether as many attempts have ended as `taken.unsent_total` once counted.
+// Whether at least `total` attempts have ended. `total` is an earlier value of
+// `taken.unsent_total`.
 bool amqp_dead_letters_have_reached(const struct amqp_queue *queue, uint64_t total);
 // Whether copies await answers, so that a move would need a handover.
 bool amqp_dead_letters_are_under_way(const struct amqp_queue *queue);

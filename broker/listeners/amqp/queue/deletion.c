@@ -91,7 +91,8 @@ static bool queue_has_expired(struct amqp_queue *queue) {
            amqp_queue_await(queue, queue->used_ns + expires_ms * RT_NS_PER_MS);
 }
 
-// Tells the other regions whether the queue is unused here. Returns whether it is due in all.
+// Tells the other regions whether the queue is unused here. Returns whether its deletion is due in
+// all regions.
 static bool regions_agree(struct amqp_queue *queue, bool is_due) {
     struct amqp_backlog *backlog = queue->backlog;
     if (!backlog->kind->note_unused) return is_due;
@@ -108,7 +109,7 @@ static void on_end_noted(struct amqp_backlog_op *op, rt_err err) {
     if (err) amqp_queue_end(deletion->queue, AMQP_QUEUE_MOVED);
 }
 
-// Other protocols' producers do not pass through the queue, so they cannot be barred.
+// `if_empty` cannot block producers of other protocols, since they do not pass through the queue.
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
     deletion_join(queue, asker, false);
     struct amqp_deletion *deletion = queue->deletion;
@@ -136,7 +137,8 @@ void amqp_deletion_follow_declare(struct amqp_queue *queue) {
     if (queue->postponed_total && queue_is_abandoned(queue)) queue->consumers.has_had_one = false;
 }
 
-// A queue that delays messages by a TTL often has an x-expires that is only a little longer.
+// Whether an automatic deletion is due. Messages about to be dead-lettered go first: a queue that
+// delays messages by a TTL often has an x-expires that is only a little longer.
 static bool deletion_is_due(struct amqp_queue *queue, bool is_calm) {
     if (!is_calm && queue->terms->has_dead_letter_exchange) return false;
     if (!queue_is_abandoned(queue)) return !queue->taken.dead && queue_has_expired(queue);

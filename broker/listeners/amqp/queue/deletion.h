@@ -6,19 +6,21 @@
 
 #include "broker/listeners/amqp/queue/queue.h"
 
-// Begins the deletion unless it is under way. The asker is answered at its end.
+// Begins the deletion unless it is under way. `asker` gets its reply when the deletion ends.
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty);
 // Whether publishes wait, since the queue is being deleted on condition that it is empty.
 bool amqp_deletion_bars_publishes(const struct amqp_queue *queue);
 // Answers a CANCEL or CLOSE, after the auto-delete that it may cause.
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker);
-// Cancels a postponed auto-delete, since the client takes the queue for a new one.
+// Called on a declare. Cancels a postponed auto-delete, since the client takes the queue for a new
+// one.
 void amqp_deletion_follow_declare(struct amqp_queue *queue);
-// Begins a deletion that is due, and goes on with one that is under way.
-// `is_calm`: no message at the head is about to die.
+// Begins a deletion that is due, or continues one that is under way. `is_calm` means that no
+// message at the head is about to die.
 void amqp_deletion_check(struct amqp_queue *queue, bool is_calm);
 bool amqp_deletion_is_removing_record(const struct amqp_queue *queue);
-// Answers if the queue was deleted. Otherwise the links repeat their requests at the next owner.
+// Replies to the waiting requests if the queue was deleted. Otherwise the links repeat them at the
+// next owner.
 void amqp_deletion_fini(struct amqp_queue *queue);
 
 // See `remove_record` of struct amqp_queue_host.

@@ -20,11 +20,11 @@ static uint64_t expiry_ms_of(const struct amqp_queue *queue, const struct amqp_t
     uint64_t ttl_ms = queue->terms->message_ttl_ms;
     if (traits->expiration_ms < ttl_ms) ttl_ms = traits->expiration_ms;
     if (ttl_ms >= AMQP_NEVER - traits->ready_ms) return AMQP_NEVER;
-    // The time of the publish was rounded down, and a message must not expire early.
+    // Adds 1 ms: the publish time was rounded down, and a message must not expire early.
     return traits->ready_ms + (ttl_ms ? ttl_ms + 1 : 0);
 }
 
-// Whether consumers have had room for this new message ever since `time_ms`.
+// Whether the head is a new message and some consumer has had capacity ever since `time_ms`.
 static bool head_is_awaited(const struct amqp_queue *queue, const struct amqp_head *head,
                             uint64_t time_ms) {
     return !head->returned && queue->consumers.with_room &&
@@ -35,7 +35,7 @@ static bool head_has_expired(const struct amqp_queue *queue, const struct amqp_h
                              uint64_t now_ms) {
     uint64_t expiry_ms = expiry_ms_of(queue, &head->traits);
     if (expiry_ms > now_ms) return false;
-    // The allowance for storing and reading gives a TTL of 0 its meaning.
+    // Allows time for storing and reading, so a message with TTL 0 can reach a waiting consumer.
     uint64_t allowance_ms = (uint64_t)queue->server->settings->ttl_allowance_ms;
     return now_ms - expiry_ms > allowance_ms || !head_is_awaited(queue, head, expiry_ms);
 }
@@ -44,7 +44,8 @@ static bool queue_may_drop(const struct amqp_queue *queue) {
     return queue->terms->overflow == AMQP_OVERFLOW_DROP_HEAD && queue->taken.dead < DEAD_MAX;
 }
 
-// Unlike head_overflows, this counts entries that may turn out to be no ready messages.
+// Whether the queue seems to exceed its length limit. Unlike head_overflows, this counts entries
+// that may turn out not to be ready messages.
 static bool queue_seems_too_long(const struct amqp_queue *queue) {
     return queue->terms->length_max != AMQP_NO_LIMIT && queue_may_drop(queue) &&
            amqp_queue_counts(queue).ready > queue->terms->length_max;
@@ -61,7 +62,8 @@ static bool head_overflows(const struct amqp_queue *queue, const struct amqp_hea
            counts.ready_bytes > terms->bytes_max;
 }
 
-// Messages die only as fast as their copies are stored, unless a client waits behind them.
+// Takes the head as a dead message. Messages die only as fast as their dead-letter copies are
+// stored, unless a client waits behind them.
 static enum step head_kill(struct amqp_queue *queue, const struct amqp_head *head,
                            enum amqp_death_reason reason) {
     bool has_room = amqp_dead_letters_have_room(queue);
@@ -75,7 +77,7 @@ static enum step head_kill(struct amqp_queue *queue, const struct amqp_head *hea
     return STEP_DONE;
 }
 
-// The answer to a get does not count the expired messages that its message has uncovered.
+// Expires the messages that a get has uncovered at the head, so that its reply does not count them.
 static void uncovered_expire(struct amqp_queue *queue) {
     uint64_t now_ms = amqp_queue_wall_ms(queue);
     struct amqp_head head;
@@ -118,7 +120,8 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
     amqp_queue_consumer_review(consumer);
 }
 
-// `head` is NULL if the queue is empty. The get's channel may have closed, or its link broken.
+// Serves a get. `head` is NULL if the queue is empty. The get's channel may have closed, or its
+// link broken.
 static void get_serve(struct amqp_queue *queue, struct amqp_inquiry *get,
                       const struct amqp_head *head) {
     struct amqp_queue_consumer *consumer = amqp_queue_consumer_find(queue, get->request.consumer);
@@ -142,8 +145,8 @@ static bool may_keep_head(const struct amqp_queue *queue, const struct amqp_head
     return !rt_budget_is_scarce(flight) && (is_polled || head->traits.size <= AMQP_LARGE_BYTES);
 }
 
-// A head that no client wants is read only for its expiry. If it takes too much memory it is given
-// back, and is not read again for a while.
+// Handles a head that no client wants, which was read only for its expiry. If it takes too much
+// memory, it is released and not read again for a while.
 static enum step head_leave(struct amqp_queue *queue, const struct amqp_head *head,
                             uint64_t now_ms) {
     const uint64_t expiry_ms = expiry_ms_of(queue, &head->traits);
@@ -195,7 +198,7 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
 
 bool amqp_queue_dispatch(struct amqp_queue *queue) {
     queue->drops_after_read = false;
-    // After an orderly move the claims, which change the counts, are only a moment away.
+    // After an orderly move the queue is not calm yet: claims will change the counts in a moment.
     if (queue->grace.end_ns) return queue->grace.missing > queue->grace.noted.holders;
     if (amqp_queue_is_paused(queue)) return !queue->is_purging;
     uint64_t now_ms = amqp_queue_wall_ms(queue);

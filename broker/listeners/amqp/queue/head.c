@@ -9,7 +9,8 @@ static bool returned_prefetch(struct amqp_queue *queue, struct amqp_taken *taken
     return true;
 }
 
-// Waits until half of the bodies are used, so that the backlog gets its reads in batches.
+// Fetches the bodies of requeued messages. Waits until half of the fetched ones are used, so that
+// the backlog gets its reads in batches.
 static void prefetched_refill(struct amqp_queue *queue) {
     if (queue->taken.prefetched.count > PREFETCHED_MAX / 2) return;
     while (queue->taken.returned.count && queue->taken.prefetched.count < PREFETCHED_MAX &&
@@ -36,7 +37,8 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
     return NULL;
 }
 
-// The backlog's first message cannot be read beside such a body, to compare their priorities.
+// Whether this requeued message's body alone makes memory tight. The backlog's first message then
+// cannot be read to compare their priorities.
 static bool fills_memory(const struct amqp_queue *queue, const struct amqp_taken *returned) {
     const struct rt_budget *flight = queue->tenant->budgets[AMQP_POOL_FLIGHT];
     const size_t size = returned && returned->message ? returned->message->body.size : 0;

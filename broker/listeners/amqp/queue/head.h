@@ -20,9 +20,10 @@ enum amqp_head_state {
 // its backlog changes.
 enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
                                     struct amqp_head *head);
-// The result has the head's `message`. The caller moves it to its next place.
+// Takes the head off the queue. The result has the head's `message`; the caller moves it to its
+// next place.
 struct amqp_taken *amqp_head_take(struct amqp_queue *queue, const struct amqp_head *head);
-// Is asked before each take. False: the queue is woken when the backlog is ready for it.
+// Call this before each take. If it returns false, the queue is woken when the backlog is ready.
 bool amqp_head_may_take(struct amqp_queue *queue, const struct amqp_head *head);
 
 #endif

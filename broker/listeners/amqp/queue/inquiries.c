@@ -6,7 +6,7 @@
 #include "broker/listeners/amqp/queue/deletion.h"
 
 enum { TIMEOUT_MS = 1000 };
-// A purge must not begin after its link has given it up: it would remove later publishes.
+// A purge must not begin after its link has timed it out: it would remove later publishes.
 enum { PURGE_TIMEOUT_MS = AMQP_LINK_TIMEOUT_MS - 5 * TIMEOUT_MS };
 
 void amqp_inquiry_add(struct amqp_attachment *attachment,
@@ -96,7 +96,7 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     if ((if_unused || if_empty) && (queue->grace.end_ns || queue->is_purging)) return;
     if (if_empty && queue->taken.dead && !amqp_queue_await(queue, inquiry->deadline_ns)) return;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
-    // Alone, if-empty ignores unacknowledged messages, as in RabbitMQ.
+    // Without if-unused, if-empty ignores unacknowledged messages, as in RabbitMQ.
     const bool has_unacked = if_unused && queue->taken.held;
     if (if_empty && (counts.ready || counts.delayed || counts.has_withheld || has_unacked ||
                      queue->publishes.appending || queue->taken.dead))
@@ -109,7 +109,8 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     amqp_inquiry_forget(inquiry);
 }
 
-// A declare must not succeed for a queue that is about to vanish.
+// Replies with the queue's counts. A declare waits during a deletion, since it must not succeed for
+// a queue that is about to vanish.
 static void counts_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
     bool is_declare = inquiry->request.kind == AMQP_REQUEST_DECLARE;
     if (is_declare && queue->deletion) return;

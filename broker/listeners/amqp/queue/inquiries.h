@@ -18,7 +18,7 @@ struct amqp_inquiry {
     struct amqp_backlog_op op;
 };
 
-// dispatch.c answers a GET.
+// Queues an inquiry. A GET is served by dispatch.c.
 void amqp_inquiry_add(struct amqp_attachment *attachment, const struct amqp_queue_request *request);
 // These two free the inquiry.
 void amqp_inquiry_answer(struct amqp_inquiry *inquiry, struct amqp_queue_event answer);

@@ -34,7 +34,7 @@ static void attachments_end(const struct amqp_queue *queue, struct rt_list *atta
     }
 }
 
-// ENDED comes only now, so that each stored publish has been answered before it.
+// Ends the queue. ENDED is sent only now, so that it follows the replies to all stored publishes.
 static void queue_finish(struct amqp_queue *queue) {
     queue->state = AMQP_STATE_ENDED;
     HASH_DEL(queue->server->queues->by_id, queue);

@@ -13,7 +13,8 @@ struct publish {
     struct amqp_publish_origin origin;
     size_t size;
     size_t copy_size;  // of its entry; 0: the backlog makes none
-    // A publish of another broker is charged here: its body if that is shared, and the rest.
+    // The memory charged for a publish from another broker: its body if that is shared, and the
+    // rest.
     struct amqp_relayed *relayed;
     size_t relayed_bytes;
     struct amqp_passing passing;
@@ -26,16 +27,18 @@ enum verdict { VERDICT_APPEND, VERDICT_REFUSE, VERDICT_WAIT };
 
 enum { EXCESS_MAX = 4096, EXCESS_BYTES_MAX = 4 << 20, PACE = 256, PACE_BYTES = 1 << 20 };
 
-// Later answers wait for a message that is passed on. Its target may be unreachable, or be waiting
-// for one of those answers, if it passes messages on to this queue.
+// The longest wait for a refused message to be dead-lettered, since later replies wait behind it.
+// Its target may be unreachable, or may dead-letter to this queue and wait for one of those
+// replies.
 enum { PASSING_MS = 2000 };
 
 static bool exceeds_by(uint64_t value, uint64_t limit, uint64_t excess) {
     return value > limit && value - limit > excess;
 }
 
-// A message is read before it is dropped. So far above its limit a queue stores fewer messages at
-// once than it drops at once. A publish waits only for earlier appends, never for dead letters.
+// Whether a publish must wait so that dropping keeps up, since a message is read before it is
+// dropped. Far above its limit, a queue stores fewer messages at once than it drops. A publish
+// waits only for earlier appends, never for dead letters.
 static bool outruns_dropping(const struct amqp_queue *queue) {
     const struct amqp_queue_terms *terms = queue->terms;
     uint64_t count = queue->publishes.appending, bytes = queue->publishes.appending_bytes;
@@ -53,8 +56,8 @@ static bool has_room(const struct amqp_queue_terms *terms, uint64_t length, uint
                             : length < terms->length_max && bytes + size <= terms->bytes_max;
 }
 
-// Messages on their way to a consumer with room must not make the queue look full, nor entries that
-// may turn out to be no messages.
+// Decides whether a publish is appended, refused or waits. Neither messages bound for a consumer
+// with capacity nor entries that may turn out not to be messages may make the queue look full.
 static enum verdict verdict_of(const struct amqp_queue *queue, const struct amqp_message *message) {
     const struct amqp_queue_terms *terms = queue->terms;
     const size_t size = message->body.size;
@@ -104,8 +107,8 @@ static void answers_send(struct amqp_queue *queue) {
     }
 }
 
-// The sender of a message with an identity, a queue or a shard of MQTT, keeps it until it is
-// accepted. So that message counts as accepted once it is passed on and stored, and no sooner.
+// Refuses a publish. If it has an identity, its sender (a queue or an MQTT shard) keeps it until it
+// is accepted. It counts as accepted only once its dead letter is stored.
 static void publish_refuse(struct amqp_queue *queue, struct publish *publish) {
     publish->result = AMQP_QUEUE_REFUSED;
     publish->passing_end_ns = amqp_queue_now_ns(queue) + PASSING_MS * RT_NS_PER_MS;
@@ -120,14 +123,15 @@ static bool is_probing(const struct amqp_queue *queue) {
     return rt_container_of(queue->publishes.unanswered.prev, struct publish, link)->origin.is_probe;
 }
 
-// A repeat or a copy may be one of the messages that fill the queue. A queue in memory recognises
-// only dead letters.
+// Whether to check for a duplicate before refusing: a repeat or a copy may be one of the messages
+// that fill the queue. A queue in memory recognises only dead letters.
 static bool needs_probe(const struct amqp_queue *queue, const struct publish *publish) {
     return (publish->origin.is_repeat || publish->origin.is_copy) &&
            (queue->definition->topic.size || publish->origin.identity);
 }
 
-// An entry has the properties twice, once of them in Base64.
+// Reserves memory for the entry, which has the properties twice, once in Base64. Returns false if
+// the publish has to wait.
 static bool copy_begin(struct amqp_queue *queue, struct publish *publish) {
     if (!queue->definition->topic.size) return true;
     const size_t size =
@@ -142,7 +146,8 @@ static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
     enum verdict verdict = verdict_of(queue, publish->message);
     if (verdict == VERDICT_WAIT) return false;
     if (verdict == VERDICT_REFUSE && needs_probe(queue, publish)) {
-        // Repeats under way may count twice. Probes show that the queue is full without them.
+        // Waits for appends under way, since repeats among them may count twice. If they are
+        // probes, the queue is known to be full without them.
         if (queue->publishes.appending && !is_probing(queue)) return false;
         if (!copy_begin(queue, publish)) return false;
         publish->origin.is_probe = true;

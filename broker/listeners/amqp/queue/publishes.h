@@ -6,7 +6,7 @@
 
 void amqp_queue_publish(struct amqp_attachment *attachment,
                         const struct amqp_queue_request *request);
-// Goes on with the publishes that have waited to see whether consumers make room for them.
+// Resumes the publishes that have waited to see whether consumers free capacity for them.
 void amqp_queue_publishes_decide(struct amqp_queue *queue);
 void amqp_queue_on_appended(void *context, rt_err err);  // the event of the backlog
 void amqp_queue_publishes_fini(struct amqp_queue *queue);

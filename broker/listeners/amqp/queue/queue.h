@@ -124,7 +124,8 @@ struct amqp_queue {
     struct amqp_deletion *deletion;          // NULL unless the queue is being deleted
     uint64_t used_ns;                        // x-expires counts from here
     uint64_t spared_until_ns;                // The queue does not delete itself before.
-    // `taken.unsent_total` when dead letters last prevented an auto-delete; 0: none is postponed.
+    // The value of `taken.unsent_total` when dead letters last prevented an auto-delete, or 0 if
+    // none is postponed.
     uint64_t postponed_total;
 };
 
@@ -157,9 +158,9 @@ uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);
 void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms);
 // Returns whether the loop's time has reached the deadline, and sets the alarm if it has not.
 bool amqp_queue_await(struct amqp_queue *queue, uint64_t deadline_ns);
-// Returns whether the tenant has memory to read a body. Otherwise the queue is woken when it has.
+// Returns whether the tenant has memory to read a body. If not, the queue is woken once it has.
 bool amqp_queue_may_read(struct amqp_queue *queue);
-// Begins the end. The first result counts, except that AMQP_QUEUE_DELETED replaces any other.
+// Begins to end the queue. The first result counts, but AMQP_QUEUE_DELETED replaces any other.
 void amqp_queue_end(struct amqp_queue *queue, enum amqp_queue_result result);
 // The counts of the backlog together with the requeued messages.
 struct amqp_backlog_counts amqp_queue_counts(const struct amqp_queue *queue);

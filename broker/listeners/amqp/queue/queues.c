@@ -100,7 +100,8 @@ static const struct handler {
     [AMQP_REQUEST_CLAIMED] = {.of_queue = on_claimed},
 };
 
-// Returns true if the request needs a queue that removes messages.
+// Replies to a FLUSH, GET or PURGE on a stream; these need a queue that removes messages. Returns
+// false for other requests.
 static bool stream_answer(struct amqp_attachment *attachment,
                           const struct amqp_queue_request *request) {
     const bool is_flush = request->kind == AMQP_REQUEST_FLUSH;
@@ -149,7 +150,8 @@ static void on_grace_over(struct rt_timer *timer) {
     attachment_close(rt_container_of(timer, struct amqp_attachment, grace));
 }
 
-// Its consumers keep their places and their messages, and get no more.
+// Suspends an attachment for the grace time. Its consumers keep their places and their messages,
+// but get no new ones.
 static void attachment_suspend(struct amqp_attachment *attachment) {
     rt_list_each_safe (node, &attachment->consumers) {
         amqp_queue_consumer_review(rt_container_of(node, struct amqp_queue_consumer, link));

@@ -14,8 +14,8 @@ void amqp_queues_stop(struct amqp_server *server, struct rt_task *stopped);
 void amqp_queues_close(struct amqp_server *server, struct rt_task *closed);
 void amqp_queues_free(struct amqp_server *server);  // also if they were never opened
 
-// The queues of a loop have rising numbers from 1 on. Reports the queue with this number if it is
-// open, and returns the next number, or 0 at the end. `visit` must not send requests.
+// Calls `visit` for the queue with this number if it is open. Returns the next number, or 0 at the
+// end. A loop numbers its queues in rising order from 1. `visit` must not send requests.
 typedef void amqp_queue_visit_fn(void *context, const struct amqp_queue_address *address,
                                  const struct amqp_queue_stats *stats);
 uint64_t amqp_queues_visit(struct amqp_server *server, uint64_t number, amqp_queue_visit_fn *visit,
@@ -23,7 +23,7 @@ uint64_t amqp_queues_visit(struct amqp_server *server, uint64_t number, amqp_que
 // Reports the queue with this id if it is open on this loop.
 void amqp_queues_visit_id(struct amqp_server *server, uint64_t id, amqp_queue_visit_fn *visit,
                           void *context);
-// False: no queue with this id is open on this loop.
+// Returns false if no queue with this id is open on this loop.
 bool amqp_queues_stats(struct amqp_server *server, uint64_t id, struct amqp_queue_stats *stats);
 // Returns the longest time for which a client of the queue has held messages and settled none.
 uint64_t amqp_queues_silence_s(struct amqp_server *server, uint64_t id);

@@ -5,12 +5,12 @@
 
 #include "broker/listeners/amqp/queue/consumers.h"
 
-// In place of the functions of consumers.h with these names.
+// For a stream, these replace the corresponding functions of consumers.h.
 void amqp_reader_apply(struct amqp_queue_consumer *consumer,
                        const struct amqp_queue_request *consume);
 void amqp_reader_settle(struct amqp_queue_consumer *consumer, struct amqp_message_id id,
                         enum amqp_outcome outcome);
-// Admits the applicants that have found their place, and delivers.
+// Admits the new consumers whose start position is known, and delivers messages.
 void amqp_readers_serve(struct amqp_queue *queue);
 
 #endif

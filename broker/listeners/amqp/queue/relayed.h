@@ -9,7 +9,7 @@
 
 struct amqp_relayed;
 
-// The result's `body` equals this one, and lasts until the drop.
+// Returns a shared body equal to `body`. It is valid until amqp_relayed_drop.
 struct amqp_relayed *amqp_relayed_get(struct amqp_tenant *tenant, struct rt_slice body);
 struct rt_slice amqp_relayed_body(const struct amqp_relayed *relayed);
 void amqp_relayed_drop(struct amqp_tenant *tenant, struct amqp_relayed *relayed);  // or NULL

@@ -2,12 +2,12 @@
 
 #include <assert.h>
 
-// With so many returned messages in memory, no more are put behind the backlog.
+// With this many returned messages in memory, no more are requeued behind the backlog.
 enum { RETURNED_MAX = 100000 };
 enum {
     TAKEN_BYTES = sizeof(struct amqp_taken) + 64,  // with its bucket, and its state in the backlog
-    // A queue may always take so many messages; while its tenant's memory is only tight, the
-    // second.
+    // A queue may always take TAKEN_MIN messages, and up to TAKEN_USUAL while its tenant's memory
+    // is tight but not exhausted.
     TAKEN_MIN = 32,
     TAKEN_USUAL = 2000,
     // Polled because the budget for state has no queue of waiters, unlike that for memory in
@@ -15,7 +15,7 @@ enum {
     ROOM_POLL_MS = 100,
     PREFETCH_IDLE_MS = 1000
 };
-// In the rank of a returned message: it follows the messages that went to the front.
+// A bit in a returned message's rank that sorts it after the messages requeued to the front.
 #define ORDER_AT_END (UINT64_C(1) << 63)
 
 struct fetch {
@@ -94,7 +94,8 @@ void amqp_taken_raise_failures(struct amqp_queue *queue, struct amqp_message_id 
     if (taken && taken->traits.failures < count) taken->traits.failures = count;
 }
 
-// With the highest priority the message is read before any that it might have to precede.
+// The priority is not known yet. Assuming the highest gets the message read before any that it
+// might have to precede.
 struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_message_id id) {
     if (!queue->backlog->kind->claim(queue->backlog, id)) return NULL;
     const struct amqp_traits traits = {.id = id,
@@ -218,7 +219,7 @@ bool amqp_taken_have_room(struct amqp_queue *queue) {
     return false;
 }
 
-// A body that is being fetched stays, and so do all behind it.
+// Frees prefetched bodies. Stops at one that is still being fetched, and keeps all behind it.
 static void prefetched_give_back(struct amqp_queue *queue) {
     for (struct amqp_taken *taken;
          (taken = amqp_taken_first(&queue->taken.prefetched)) && taken->message;) {
@@ -268,7 +269,7 @@ void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
                                 [AMQP_DEATH_MAXLEN] = &queue->totals.overflowed,
                                 [AMQP_DEATH_DELIVERY_LIMIT] = &queue->totals.exhausted};
     ++*totals[reason];
-    // The next owner finds the other reasons by itself.
+    // Only these reasons are stored. The next owner detects the other reasons by itself.
     bool needs_note = reason == AMQP_DEATH_REJECTED ||
                       (reason == AMQP_DEATH_MAXLEN && !taken->traits.is_judged_elsewhere);
     const struct amqp_backlog_death death = {taken->traits.id, reason, taken->traits.size};
@@ -303,7 +304,8 @@ static uint64_t retry_delay_ms(const struct amqp_queue_terms *terms, enum amqp_o
     return terms->retry_min_ms > max_ms / failures ? max_ms : terms->retry_min_ms * failures;
 }
 
-// Without a delivery limit, a message that its consumer always refuses would block the queue.
+// Whether a requeued message goes to the end of the queue. Without a delivery limit, a message that
+// its consumer always refuses would otherwise block the queue.
 static bool requeues_to_end(const struct amqp_queue *queue) {
     return queue->terms->delivery_limit == AMQP_NO_LIMIT &&
            queue->taken.returned.count < RETURNED_MAX;

@@ -32,7 +32,8 @@ struct amqp_taken {
     UT_hash_handle hh;
     const struct amqp_message *message;  // NULL: it has to be fetched
     uint64_t order;  // while it rests, the end in ms of the loop; else the rank among the returned
-    // While the backlog has ready messages, it waits until `taken.head_total` has reached this.
+    // While the backlog has ready messages, this message waits until `taken.head_total` reaches
+    // `turn`.
     uint64_t turn;
     enum amqp_place place;
     enum amqp_death_reason reason;
@@ -71,14 +72,14 @@ struct amqp_taken *amqp_taken_find(const struct amqp_queue *queue, struct amqp_m
 struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_message_id id);
 // The caller links a held or dead message into a list.
 void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum amqp_place place);
-// Sets `message`: at once, or later, when the queue is woken.
+// Fetches the body into `message`, either at once or later; in that case the queue is woken.
 void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken);
 void amqp_taken_drop_body(struct amqp_taken *taken);
 // Returns whether the tenant has memory for one more taken message. Otherwise the alarm is set.
 bool amqp_taken_have_room(struct amqp_queue *queue);
 // Ends the work of a turn: charges the tenant, and gives back bodies that no client takes.
 void amqp_taken_review(struct amqp_queue *queue);
-// A message of a quorum queue, taken or not, has come back at least so often.
+// Raises the failure count of a quorum queue's message, taken or not, to at least `count`.
 void amqp_taken_raise_failures(struct amqp_queue *queue, struct amqp_message_id id, uint32_t count);
 
 // Whether a dead message waits until another region has removed it, or cannot be reached any more.
@@ -102,7 +103,7 @@ void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
                      enum amqp_death_reason reason);
 void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
                        enum amqp_outcome outcome);
-// The holder's channel has closed.
+// Called when the channel of the message's holder has closed.
 void amqp_taken_abandon(struct amqp_queue *queue, struct amqp_taken *taken);
 
 // Takes over the dead letters that were waiting at the last owner. Only the first call acts.

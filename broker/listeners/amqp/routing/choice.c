@@ -65,15 +65,15 @@ uint64_t amqp_candidate_seed(struct rt_bytes name, bool is_exchange) {
     return rt_siphash(0, is_exchange ? OF_EXCHANGE : OF_QUEUE, name);
 }
 
-// Returns a number between 0 and 1, without these two. The mixing is that of SplitMix64.
+// Maps `bits` to a number strictly between 0 and 1. The mixing is that of SplitMix64.
 static double uniform_of(uint64_t bits) {
     bits = (bits ^ (bits >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     bits = (bits ^ (bits >> 27)) * UINT64_C(0x94d049bb133111eb);
     return (double)((bits ^ (bits >> 31)) >> 11 | 1) * 0x1p-53;
 }
 
-// The smallest -ln(u) / weight wins, which gives each destination a share by its weight. Since
-// 1 - u is below -ln(u), most are out without the logarithm.
+// The smallest -ln(u) / weight wins, which gives each destination a share by its weight. Since 1 -
+// u is below -ln(u), most candidates are ruled out without computing the logarithm.
 void amqp_choice_offer(struct amqp_choice *choice, struct amqp_candidate candidate, void *target) {
     const double u = uniform_of(choice->hash ^ candidate.seed), weight = (double)candidate.weight;
     if (candidate.weight < 1 || (choice->target && 1 - u > choice->score * weight)) return;

@@ -24,7 +24,7 @@ struct amqp_candidate {
 };
 uint64_t amqp_candidate_seed(struct rt_bytes name, bool is_exchange);
 
-// Zeroed at first but for `hash`.
+// Set `hash` and zero the rest before use.
 struct amqp_choice {
     uint64_t hash;
     void *target;  // the best so far

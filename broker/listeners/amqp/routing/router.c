@@ -14,9 +14,9 @@
 #include "runtime/hash.h"
 #include "runtime/list.h"
 
-// What the allocator and the hash tables add.
+// The memory overhead of an allocation and of a hash table.
 enum { ALLOCATION_BYTES = 32, TABLE_BYTES = 128 };
-// Sorting headers, or walking over routing keys, takes one step for so many bytes.
+// Sorting headers or scanning routing keys counts as one step per this many bytes.
 enum { BYTES_PER_STEP = 4 };
 
 struct router_node {
@@ -115,7 +115,8 @@ static void branch_prune(struct amqp_router *router, struct router_node *node) {
 
 // WORDS AND FIELDS
 
-// `at` is 0 at first. The empty key has no word, and "." has two empty ones.
+// Reads the next word of `key`. Start with `at` at 0. The empty key has no word, and "." has two
+// empty ones.
 static bool word_next(struct rt_bytes key, size_t *at, struct rt_bytes *word) {
     if (!key.size || *at > key.size) return false;
     size_t end = *at;

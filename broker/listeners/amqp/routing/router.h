@@ -20,7 +20,7 @@ static inline bool amqp_router_kind_chooses(enum amqp_router_kind kind) {
     return kind == AMQP_ROUTER_HASH || kind == AMQP_ROUTER_RANDOM;
 }
 
-// Zeroed at first but for `kind` and `secret`. A router without rules holds no memory.
+// Set `kind` and `secret` and zero the rest before use. A router without rules holds no memory.
 struct amqp_router {
     enum amqp_router_kind kind;
     uint64_t secret;  // for hash tables
@@ -39,8 +39,9 @@ void amqp_router_remove(struct amqp_router *router, struct amqp_rule *rule);
 struct amqp_matches {
     void *const *targets;  // results: those of the matching rules; a target may repeat
     size_t count;
-    // Set by the caller, and counted down. A step takes about 20 ns. Below 0 the search has
-    // stopped, and its results are incomplete. Reporting a rule is free, since it happens once.
+    // The work budget, set by the caller and counted down. A step takes about 20 ns. If it is below
+    // 0, the search has stopped with incomplete results. Reporting a rule is free, since it happens
+    // once.
     int64_t steps_left;
     struct rt_buf found, active, following, headers;  // private
 };

@@ -7,8 +7,8 @@
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/service/identity.h"
 
-// Rights in a vhost come from the grants of its namespace. A role with a permission of RabbitMQ has
-// the first two instead, which its patterns then narrow (guard.h).
+// Rights in a vhost come from the grants of its namespace. A role with a RabbitMQ permission gets
+// write and read instead, which the permission's patterns then narrow (guard.h).
 enum amqp_right {
     AMQP_RIGHT_WRITE = 1,   // produce: publish
     AMQP_RIGHT_READ = 2,    // consume: consume, get, bind, unbind, purge and delete
@@ -16,25 +16,26 @@ enum amqp_right {
     AMQP_RIGHTS_ALL = 7,
     AMQP_RIGHT_RULED = 8,  // The first two come from such a permission.
 
-    // Only in the management API: what RabbitMQ's tags give, and AMQP_RIGHT_MANAGE does, too.
+    // Rights in the management API only. RabbitMQ's tags give them, and so does AMQP_RIGHT_MANAGE.
     AMQP_RIGHT_MONITOR = 16,
     AMQP_RIGHT_POLICIES = 32,
     AMQP_RIGHT_ADMINISTER = 64
 };
-// What is checked and watched for one of the first three.
+// Returns the access that is checked and watched for one of the first three rights.
 struct broker_access amqp_right_access(enum amqp_right right, struct rt_bytes space);
 
 // Whether the role has a permission of RabbitMQ in the namespace.
 bool amqp_principal_is_ruled(const struct broker_principal *principal, struct rt_bytes space);
 bool amqp_principal_has_tag(const struct broker_principal *principal, const char *tag);
 
-// Initialises a principal with the result of a login from `peer`. It ends by broker_principal_fini.
+// Initialises a principal with the result of a login from `peer`. Release it with
+// broker_principal_fini.
 void amqp_principal_init(struct broker_principal *principal, struct amqp_server *server,
                          const struct broker_identity *identity, const char *peer);
 
 struct amqp_rights_check;
-// After an error nothing is known. Otherwise `rights` has bits of enum amqp_right, and any of them
-// permits to open the vhost and to declare. It does not tell whether the namespace exists.
+// `rights` has bits of enum amqp_right, and is meaningless after an error. Any right permits
+// opening the vhost and declaring. The result does not tell whether the namespace exists.
 typedef void amqp_rights_fn(struct amqp_rights_check *check, rt_err err, unsigned rights);
 struct amqp_rights_check {  // private; zeroed or used before
     struct broker_permission permission;

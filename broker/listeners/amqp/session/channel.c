@@ -58,7 +58,7 @@ void amqp_channel_resume(struct amqp_channel *channel) {
     if (--channel->awaited == 0) amqp_channel_wake(channel);
 }
 
-// Of several answers, a failure counts.
+// Stores a queue's reply. If there are several, a failure is not overwritten.
 static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
     struct amqp_channel *channel = context;
     (void)cookie;

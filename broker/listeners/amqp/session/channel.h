@@ -18,12 +18,14 @@ void amqp_channel_fail(struct amqp_channel *channel, enum proto_amqp_code code, 
 
 // WAITING
 
-// The command goes on with `next` when each such call has had its amqp_channel_resume.
+// Suspends the command. It continues with `next` once each call of this function has been matched
+// by an amqp_channel_resume.
 void amqp_channel_await(struct amqp_channel *channel, amqp_step_fn *next);
 void amqp_channel_resume(struct amqp_channel *channel);
 // Awaits the answer of a queue, which `next` finds in the channel's `answer`.
 struct amqp_completion amqp_channel_await_answer(struct amqp_channel *channel, amqp_step_fn *next);
-// Whether the queue has decided. If it was deleted, the command begins anew after a sync.
+// Returns whether the queue's reply is usable. If the queue was deleted, the command restarts with
+// `again` after a sync.
 bool amqp_channel_has_answer(struct amqp_channel *channel, amqp_step_fn *again);
 
 void amqp_channel_sync(struct amqp_channel *channel, amqp_step_fn *next);
@@ -34,12 +36,12 @@ bool amqp_channel_knows_vhost(struct amqp_channel *channel, amqp_step_fn *again)
 
 // QUEUES
 
-// The name of the method's queue, or of the last declared one. If it is empty the command has
-// failed.
+// Returns the name of the method's queue, or of the last declared one. An empty result means that
+// the command has failed.
 struct rt_bytes amqp_channel_queue_name(struct amqp_channel *channel,
                                         const struct proto_amqp_method *method,
                                         struct amqp_name *room);
-// Fails with 404 or 405.
+// Returns the queue with this name, or fails the command with 404 or 405.
 const struct amqp_queue_definition *amqp_channel_find_queue(struct amqp_channel *channel,
                                                             struct rt_bytes name,
                                                             amqp_step_fn *again);

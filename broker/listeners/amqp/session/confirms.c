@@ -34,7 +34,8 @@ static void publish_free(struct publish *publish) {
     rt_free(publish);
 }
 
-// Appends and syncs end within a time limit, unlike publishes to a full queue in memory.
+// Counts an append or sync as pending. These end within a time limit, unlike publishes to a full
+// queue in memory.
 static void append_begin(struct publish *publish) {
     publish->conn->appends++;
     if (publish->channel) publish->channel->appends++;
@@ -60,7 +61,7 @@ static void publish_fail(struct publish *publish, enum amqp_queue_result result)
     if (publish->channel && publish->is_committed) publish->channel->answer.result = result;
 }
 
-// Without confirms only a close can report a lost message. As in RabbitMQ, a queue whose
+// Reports a lost message by closing, the only way without confirms. As in RabbitMQ, a queue whose
 // x-overflow refuses the message causes no error.
 static void loss_report(const struct publish *publish) {
     struct amqp_channel *channel = publish->channel;
@@ -71,7 +72,8 @@ static void loss_report(const struct publish *publish) {
     if (publish->result == AMQP_QUEUE_FAILED)
         return amqp_conn_fail(publish->conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_INTERNAL_ERROR,
                               "a published message could not be stored");
-    // A client that closes its connection ignores the frames of channels.
+    // A client that is closing its connection ignores channel frames, so the connection fails
+    // instead.
     if (!channel || publish->conn->state != AMQP_CONN_OPEN)
         return amqp_conn_fail(publish->conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_RESOURCE_ERROR,
                               "%s", text);
@@ -106,7 +108,8 @@ static uint64_t cookie_of(const struct amqp_queue_definition *queue) {
     return queue->address.id << COOKIE_ID_SHIFT | (queue->topic.size ? COOKIE_STORED : 0) | hash;
 }
 
-// The record of a queue in memory can outlast its broker. That is worth a nack, but not a close.
+// Whether the publish has missed a redeclared queue. The record of a queue in memory can also
+// outlast its broker, which justifies a nack but not a close.
 static bool publish_has_missed_queue(const struct publish *publish) {
     const struct amqp_route route = amqp_route_message(publish->conn->hold.vhost, publish->message);
     if (route.is_too_costly) return true;
@@ -213,7 +216,8 @@ static void confirm_write(struct amqp_channel *channel, uint32_t id, uint64_t la
                        AMQP_METHOD(id, .delivery_tag = last, .multiple = count > 1));
 }
 
-// Some clients would let a later ack with `multiple` cover this nack.
+// Turns off `multiple` if earlier publishes are open: some clients would let a later ack with
+// `multiple` cover this nack.
 void amqp_confirms_refuse(struct amqp_channel *channel) {
     if (channel->publish_count) channel->use.confirms_singly = true;
     amqp_count(channel->conn->server, AMQP_STATISTIC_REFUSED, 1);
@@ -269,7 +273,7 @@ void amqp_confirms_abandon(struct amqp_channel *channel) {
         struct publish *publish = rt_container_of(node, struct publish, link);
         if (publish->result != AMQP_QUEUE_OK) failure_report(channel, publish);
         publish->channel = NULL;
-        // The error that has closed a channel also stands for its open publishes.
+        // If an error has closed the channel, it also reports the failure of its open publishes.
         publish->is_orphan =
             publish->awaited && !publish_is_answered(publish) && amqp_channel_is_open(channel);
         channel->conn->orphans += publish->is_orphan;

@@ -7,8 +7,8 @@
 
 // Whether the message is for a requester's address of direct reply-to.
 bool amqp_confirms_is_reply(const struct amqp_message *message);
-// Holds the message. It goes to the targets, and to its requester if it is a reply. In a
-// transaction a failure sets the channel's `answer`.
+// Sends the message to the targets, and to its requester if it is a reply. Keeps a reference to it.
+// In a transaction a failure sets the channel's `answer`.
 void amqp_confirms_send(struct amqp_channel *channel, const struct amqp_message *message,
                         const struct amqp_route_target *targets, size_t count);
 // Answers the next publish with a nack at once.
@@ -19,8 +19,8 @@ void amqp_confirms_flush(struct amqp_channel *channel);
 // Whether the channel's publishes are in their queues; if not, it is woken when they are. A full
 // queue in memory is not awaited for long, since the next command may be the one that empties it.
 bool amqp_confirms_have_arrived(struct amqp_channel *channel, amqp_step_fn *again);
-// The open publishes go on without the channel. If a publish without confirms fails later, the
-// connection is closed.
+// Detaches the open publishes, which continue without the channel. If a publish without confirms
+// fails later, the connection is closed.
 void amqp_confirms_abandon(struct amqp_channel *channel);
 
 #endif

@@ -59,7 +59,8 @@ void amqp_conn_log_close(struct amqp_conn *conn, const char *reason) {
 }
 
 void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason) {
-    // After an orderly close the client closes the socket. Go's client reports an error otherwise.
+    // After an orderly close, leave it to the client to close the socket. Go's client reports an
+    // error otherwise.
     bool lingers = conn->state == AMQP_CONN_FINISHING && !conn->sessions->is_draining;
     if (reason) amqp_conn_log_close(conn, reason);
     if (conn->owes_close_ok)
@@ -69,7 +70,8 @@ void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason) {
     amqp_conn_become(conn, AMQP_CONN_CLOSING, CLOSE_MS);
 }
 
-// The socket stays open for close-ok, since a close with unread input would destroy the error.
+// The socket stays open until close-ok, since closing it with unread input could keep the error
+// from reaching the client.
 void amqp_conn_refuse(struct amqp_conn *conn, uint32_t cause,
                       const struct proto_amqp_error *error) {
     bool is_stopping = conn->sessions->is_draining;

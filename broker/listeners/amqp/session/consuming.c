@@ -23,7 +23,8 @@ void amqp_do_qos(struct amqp_channel *channel, const struct proto_amqp_method *m
     if (former != channel->use.global_prefetch) amqp_subscribers_give_credit(channel);
 }
 
-// Awaits an answer for the subscriber. `done` ends with answer_take.
+// Makes the command wait for a queue's reply about the subscriber. `done` must end by calling
+// answer_take.
 static struct amqp_completion answer_await(struct amqp_subscriber *subscriber,
                                            void (*done)(void *, uint64_t,
                                                         const struct amqp_queue_event *),
@@ -47,7 +48,7 @@ static void consume_ok_write(const struct amqp_subscriber *subscriber) {
                        AMQP_METHOD(PROTO_AMQP_BASIC_CONSUME_OK, .consumer_tag = subscriber->tag));
 }
 
-// The first delivery may follow in this turn, so the reply cannot wait for the next step.
+// Sends consume-ok at once, not in the next step, since the first delivery may follow in this turn.
 static void on_consuming(void *context, uint64_t nowait, const struct amqp_queue_event *answer) {
     struct amqp_subscriber *subscriber = context;
     if (answer->result != AMQP_QUEUE_OK)
@@ -80,7 +81,7 @@ static const char *arguments_read(struct rt_bytes arguments, struct amqp_consume
     return NULL;
 }
 
-// Returns the name of an argument that the type of the queue does not have, or NULL.
+// Returns the name of an argument that this type of queue does not support, or NULL.
 static const char *foreign_argument_find(struct rt_bytes arguments, bool is_stream) {
     static const char *const of_queues[] = {"x-priority", NULL};
     static const char *const of_streams[] = {AMQP_STREAM_OFFSET, AMQP_STREAM_FILTER,

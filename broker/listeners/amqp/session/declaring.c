@@ -94,7 +94,8 @@ static void declare_answered(struct amqp_channel *channel, const struct proto_am
         declare_ok_write(channel, method, channel->answer);
 }
 
-// The queue is valid only now. Its first question also creates its topic.
+// `change->queue` is valid only during this call. The first request to the queue also creates its
+// topic.
 static void on_declared(struct amqp_change *change) {
     struct amqp_channel *channel = rt_container_of(change, struct amqp_channel, change);
     const struct amqp_queue_definition *queue = change->error.code ? NULL : change->queue;

@@ -14,7 +14,8 @@ enum {
     EXPIRATION_SIZE = 24
 };
 
-// Slashes and dots change places. `name` has at most AMQP_NAME_MAX bytes.
+// Converts an MQTT topic name to a routing key by swapping slashes and dots. `name` has at most
+// AMQP_NAME_MAX bytes.
 static struct rt_bytes key_of(struct rt_bytes name, struct amqp_name *room) {
     for (size_t i = 0; i < name.size; i++) {
         const uint8_t c = name.data[i];
@@ -30,7 +31,7 @@ static void header_add(struct rt_buf *headers, struct rt_bytes name, struct rt_b
                        &(struct proto_amqp_value){.kind = PROTO_AMQP_STRING, .bytes = value});
 }
 
-// A device must not choose further routing keys, or write the headers of brokers.
+// Whether a header name is reserved. A device must not add routing keys or write brokers' headers.
 static bool is_reserved(struct rt_bytes name) {
     static const char *const prefixes[] = {"x-mqtt-",       "x-reply-to-topic", "x-correlation-id",
                                            "x-delay",       "x-death",          "x-first-death-",

@@ -21,7 +21,7 @@
 #include "runtime/backoff.h"
 
 enum {
-    // So many failed messages are tried in each round, and two more for each success among them.
+    // The number of failed messages retried in each round. Each success among them allows two more.
     RETRY_PROBES = 32,
     TURN_MESSAGES = 512,
     STALLED_BYTES_MAX = 1 << 20  // for one queue; beyond it further messages for it are refused
@@ -41,7 +41,7 @@ struct stall {
     size_t bytes;
 };
 
-// The messages of one namespace. It stays until the listener is destroyed.
+// The device messages of one namespace. The struct lives until the listener is destroyed.
 struct inlet {
     UT_hash_handle hh;
     struct amqp_devices *devices;
@@ -87,7 +87,7 @@ static void warn(struct inlet *inlet, const char *event, struct rt_bytes why) {
                     AMQP_TEXT(space_of(inlet)), AMQP_TEXT(why));
 }
 
-// A queue will never get the message. That counts once, however many queues miss it.
+// Reports that a queue will never get the message. Counts it once, however many queues miss it.
 static void miss_report(struct transfer *transfer, bool is_denied, const char *event,
                         struct rt_bytes why) {
     bool *has_counted = is_denied ? &transfer->was_denied : &transfer->was_refused;
@@ -168,7 +168,8 @@ static void attempt_end(struct transfer *transfer) {
     transfer->call->stalled(transfer->call);
 }
 
-// Without an answer it is unknown whether the queue is full, so only QoS 0 gives up then.
+// Handles a queue's reply. If the queue has not answered, it is unknown whether it is full, so only
+// QoS 0 gives up.
 static void on_answer(void *context, uint64_t index, const struct amqp_queue_event *answer) {
     struct transfer *transfer = context;
     struct target *target = &transfer->targets[index];
@@ -244,7 +245,8 @@ static void transfer_resend(struct transfer *transfer) {
     }
 }
 
-// A message whose queues are all gone ends here, and does not count.
+// Retries `count` failed messages. A message whose queues are all gone ends here, and is not
+// counted.
 static void failed_retry(struct inlet *inlet, unsigned count) {
     for (struct transfer *next; count && (next = transfer_first(&inlet->failed)) != NULL;) {
         rt_list_remove(&next->link);
@@ -270,8 +272,9 @@ static void on_retry(struct rt_timer *timer) {
 
 // ROUTING
 
-// Keeps the queues that the device may write to. MQTT's permission stands for the grant to produce;
-// a permission of RabbitMQ and a Deny count as for a client. Returns false if that is not known.
+// Keeps the queues that the device may write to. MQTT's permission replaces the grant to produce; a
+// RabbitMQ permission and a Deny apply as for a client. Returns false if the permissions cannot be
+// read.
 static bool targets_admit(struct transfer *transfer, const struct amqp_route *route) {
     struct inlet *inlet = transfer->inlet;
     struct amqp_server *server = inlet->devices->server;
@@ -293,12 +296,12 @@ static bool targets_admit(struct transfer *transfer, const struct amqp_route *ro
     broker_principal_fini(&principal);
     if (guard.error.code == PROTO_AMQP_INTERNAL_ERROR) return false;
     if (!guard.error.code) return true;
-    // An operator has asked for this, so it is no refusal, which would raise an alert.
+    // Counts as denied, not as refused, which would raise an alert: an operator set this rule.
     miss_report(transfer, true, "was kept from a queue", rt_bytes_of(guard.error.text));
     return true;
 }
 
-// The vhost is open.
+// Whether amq.topic has a binding or an alternate exchange. The vhost must be open.
 static bool inlet_has_routes(const struct inlet *inlet) {
     const struct amqp_exchange *source =
         amqp_exchange_find(inlet->hold.vhost, RT_BYTES_LITERAL(BROKER_TOPIC_EXCHANGE));
@@ -333,7 +336,8 @@ static uint64_t transfer_route(struct transfer *transfer) {
         target->name.size = (uint8_t)queue->address.name.size;
         memcpy(target->name.data, queue->address.name.data, target->name.size);
         target->is_settled |= transfer_has_served(transfer, target->id);
-        // A queue that is tied to the data topic reads the message there, and would write it back.
+        // Skips a queue whose x-pulsar-topic is the data topic: it reads the message there, and
+        // would write it back.
         target->is_settled |= rt_bytes_equal(queue->terms.pulsar_topic, transfer->data_topic);
         if (!target->is_settled) target_send(transfer, i, queue);
     }
@@ -449,7 +453,7 @@ static void exchange_publish(struct broker_topic_exchange *exchange, struct rt_b
     transfer->is_patient = message->is_patient;
     if (message->qos) transfer->letter = (struct amqp_letter){message->identity, message->is_copy};
     if (message->role.size) memcpy(transfer->role, message->role.data, message->role.size);
-    // MQTT's limit of packets applies instead of AMQP's limit of bodies.
+    // MQTT's packet size limit applies instead of AMQP's body size limit.
     transfer->message =
         amqp_message_of_device(rt_loop_slabs(server->loop), message,
                                rt_machine_wall_ns(rt_loop_machine(server->loop)) / RT_NS_PER_MS);
@@ -488,7 +492,7 @@ void amqp_devices_stop(struct amqp_server *server, struct rt_task *stopped) {
     rt_defer(server->loop, stopped);
 }
 
-// The callers have abandoned their messages, and the links have answered.
+// By now the callers have abandoned their messages, and the links have replied.
 void amqp_devices_free(struct amqp_server *server) {
     if (!server->devices) return;
     struct inlet *inlet = server->devices->inlets;

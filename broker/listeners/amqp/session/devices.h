@@ -5,7 +5,7 @@
 #include "broker/listeners/amqp/core/server.h"
 
 void amqp_devices_open(struct amqp_server *server);
-// After the links have stopped. Gives up the vhosts; later messages get no result.
+// Call this after the links have stopped. Releases the vhosts; later messages get no result.
 void amqp_devices_stop(struct amqp_server *server, struct rt_task *stopped);
 void amqp_devices_free(struct amqp_server *server);  // also if they were never opened
 

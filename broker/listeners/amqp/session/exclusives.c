@@ -21,7 +21,7 @@ static void on_news(struct amqp_queue_watch *watch, enum amqp_queue_news news,
     rt_free(exclusive);
 }
 
-// After an error the topology goes on trying.
+// Ignores errors, since the topology keeps retrying the deletion.
 static void on_deleted(struct amqp_change *deletion) {
     struct amqp_exclusive *exclusive = rt_container_of(deletion, struct amqp_exclusive, deletion);
     exclusive->conn->deletions--;

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/amqp/session/conn.h"
 
-// `queue` is the vhost's own. Harmless if the connection has it already.
+// `queue` must be the vhost's own definition. Does nothing if the connection has it already.
 void amqp_exclusives_add(struct amqp_conn *conn, const struct amqp_queue_definition *queue);
 // Deletes all exclusive queues. The connection is woken when its `deletions` fall.
 void amqp_exclusives_delete(struct amqp_conn *conn);

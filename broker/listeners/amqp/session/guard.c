@@ -6,7 +6,7 @@
 
 enum { BOTH_RIGHTS = AMQP_RIGHT_READ | AMQP_RIGHT_WRITE };
 
-// Without a topic the access is about the vhost's namespace.
+// Returns an access that names no topic, so it applies to the vhost's namespace.
 static struct broker_access access_of(const struct amqp_guard *guard, enum broker_resource resource,
                                       enum broker_operation operation, struct rt_bytes name) {
     return (struct broker_access){
@@ -20,7 +20,7 @@ static const char *operation_word(enum broker_operation operation) {
     return operation == BROKER_OP_WRITE ? "write" : "configure";
 }
 
-// `object` is the text's name for what was refused.
+// Sets the guard's error and returns false. `object` names what was refused in the error text.
 static bool refuse(struct amqp_guard *guard, const struct broker_access *access,
                    enum broker_verdict verdict, const char *kind, struct rt_bytes object) {
     if (verdict == BROKER_RULES_UNKNOWN) {
@@ -47,7 +47,7 @@ static bool name_check(struct amqp_guard *guard, enum broker_resource resource,
                        enum broker_operation operation, struct rt_bytes name, unsigned grants) {
     struct broker_access access = access_of(guard, resource, operation, name);
     const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
-    // Rights that came from a permission end with it.
+    // Rights that came from a RabbitMQ permission are no grants: they end with that permission.
     const unsigned granted = guard->rights & AMQP_RIGHT_RULED ? 0 : guard->rights;
     const unsigned missing = verdict == BROKER_RULES_SILENT ? grants & ~granted : 0;
     if (!missing && verdict_permits(guard, verdict)) return true;
@@ -84,7 +84,8 @@ static bool has_type_topic(const struct amqp_guard *guard, struct rt_bytes name)
     return exchange && rt_bytes_equal(exchange->type, RT_BYTES_LITERAL("topic"));
 }
 
-// The cost of matching is bounded for one key, but a message may have thousands.
+// Limits the total size of the keys: the cost of matching is bounded for one key, but a message may
+// have thousands.
 bool amqp_guard_keys(struct amqp_guard *guard, const struct amqp_message *message) {
     enum { KEY_BYTES_MAX = 4096, KEY_COST = 16 };
     struct rt_bytes key;
@@ -129,7 +130,7 @@ bool amqp_guard_limits_topics(const struct amqp_guard *guard, enum broker_operat
     return !verdict_permits(guard, broker_principal_ruling(guard->principal, &access).verdict);
 }
 
-// A name that no topic can have is refused by the checks of the topology.
+// Checks the Deny rules of a topic. An invalid name passes here; the topology's checks refuse it.
 static bool topic_check(struct amqp_guard *guard, enum broker_operation operation,
                         struct rt_bytes full) {
     struct broker_name topic;
@@ -139,7 +140,7 @@ static bool topic_check(struct amqp_guard *guard, enum broker_operation operatio
     return verdict_permits(guard, verdict) || refuse(guard, &access, verdict, "topic", full);
 }
 
-// For a queue that need not exist.
+// Like topic_check for the topic of a queue, which need not exist.
 static bool queue_topic_check(struct amqp_guard *guard, enum broker_operation operation,
                               struct rt_bytes queue) {
     struct rt_buf topic = {0};
@@ -153,7 +154,8 @@ static bool is_ruled(const struct amqp_guard *guard) {
     return amqp_principal_is_ruled(guard->principal, amqp_vhost_space(guard->vhost));
 }
 
-// The grant to produce covers the whole namespace. A subscription has rights of its own.
+// Checks access to a queue's x-pulsar-topic. The grant to produce covers the whole namespace, but a
+// subscription has rights of its own.
 static bool tie_check(struct amqp_guard *guard, enum broker_operation operation,
                       struct rt_bytes topic, struct rt_bytes queue) {
     const bool writes = operation == BROKER_OP_WRITE;
@@ -193,7 +195,7 @@ bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *mes
             amqp_message_topics_pass(message, tie_origin_check, guard));
 }
 
-// THE WAYS OF DEAD LETTERS
+// WHERE DEAD LETTERS MAY GO
 
 static bool all_queues_check(struct amqp_guard *guard, enum broker_operation operation) {
     const bool has_denials = amqp_guard_limits_topics(guard, operation);
@@ -232,7 +234,8 @@ static bool queue_reach_check(struct amqp_guard *guard, struct rt_bytes name) {
 
 // CHANGES
 
-// As in RabbitMQ, repeating the declare of an object needs no right to the exchange that it names.
+// Whether the argument `name` is unchanged. As in RabbitMQ, redeclaring an object needs no right to
+// the exchange that it names.
 static bool is_repeated(struct rt_bytes former, struct rt_bytes arguments, const char *name) {
     struct rt_bytes had = {0}, has = {0};
     return proto_amqp_find_string(former, name, &had) ==
@@ -246,7 +249,7 @@ static bool dead_letters_check(struct amqp_guard *guard, struct rt_bytes name,
                       key_argument[] = "x-dead-letter-routing-key";
     const struct amqp_queue_definition *former = amqp_queue_find(guard->vhost, name);
     struct rt_bytes exchange, key;
-    // A policy may name the default exchange for the key.
+    // Checks the key as a queue name, since a policy may add the default exchange.
     if (!proto_amqp_find_string(arguments, exchange_argument, &exchange))
         return !proto_amqp_find_string(arguments, key_argument, &key) ||
                queue_reach_check(guard, key);
@@ -311,7 +314,8 @@ static bool binding_check(struct amqp_guard *guard, struct rt_bytes name,
     return request->is_to_exchange ? reach_check(guard, name) : queue_reach_check(guard, name);
 }
 
-// A policy can lead the messages of any queue to any other.
+// A policy with dead-letter or alternate routing needs rights to all queues, since it can lead the
+// messages of any queue to any other.
 static bool policy_check(struct amqp_guard *guard, struct rt_bytes definition) {
     struct rt_bytes text;
     if (!proto_amqp_find_string(definition, "dead-letter-exchange", &text) &&
@@ -334,7 +338,7 @@ bool amqp_guard_change(struct amqp_guard *guard, const struct amqp_change_reques
     case AMQP_DELETE_EXCHANGE:
         return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_CONFIGURE, name, AMQP_RIGHT_READ);
     case AMQP_DECLARE_QUEUE:
-        // The topology generates another name of this kind.
+        // Checks a sample name. The topology generates the real one in the same form.
         if (!name.size)
             name = amqp_name_generate(rt_loop_machine(guard->principal->service->loop), "amq.gen-",
                                       &room);

@@ -20,8 +20,8 @@ struct amqp_guard {
     struct rt_bytes user;
     unsigned rights;  // enum amqp_right
     bool audits;      // A refusal goes to the audit log.
-    // Whether the client may use the topic of a queue with x-pulsar-topic. After false, `error`
-    // stays unset. NULL: only administrators of the tenant may.
+    // Returns whether the client may use the topic of a queue with x-pulsar-topic; false leaves
+    // `error` unset. If this is NULL, only administrators of the tenant may.
     bool (*has_permit)(struct amqp_guard *guard, enum broker_action action, struct rt_bytes topic,
                        struct rt_bytes queue);
     struct proto_amqp_error
@@ -34,16 +34,17 @@ bool amqp_guard_queue(struct amqp_guard *guard, enum broker_operation operation,
 bool amqp_guard_publish(struct amqp_guard *guard, struct rt_bytes exchange);
 // Checks all keys of a message to an exchange of the type topic.
 bool amqp_guard_keys(struct amqp_guard *guard, const struct amqp_message *message);
-// For the topics of a queue: BROKER_OP_READ, _WRITE or _DELETE.
+// Checks BROKER_OP_READ, _WRITE or _DELETE on the topics of a queue.
 bool amqp_guard_storage(struct amqp_guard *guard, enum broker_operation operation,
                         const struct amqp_queue_definition *queue);
-// For a message that is about to be delivered: a Deny of Read on the topics of a queue in which it
-// has died refuses it, also if the Deny is newer than the death.
+// Checks a message before delivery. Refuses it if Read is denied on the topics of a queue in which
+// it has died, even if the Deny is newer than the death.
 bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *message);
 // Checks declares, the deletion of an exchange, bindings and policies.
 bool amqp_guard_change(struct amqp_guard *guard, const struct amqp_change_request *request);
 
-// What a publisher can remember until broker_rules_generation changes.
+// Whether rules restrict the role's routing keys or topics. A publisher can cache the results until
+// broker_rules_generation changes.
 bool amqp_guard_limits_keys(const struct amqp_guard *guard, struct rt_bytes exchange);
 bool amqp_guard_limits_topics(const struct amqp_guard *guard, enum broker_operation operation);
 

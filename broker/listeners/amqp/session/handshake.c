@@ -50,7 +50,7 @@ void amqp_handshake_begin(struct amqp_conn *conn, struct rt_bytes header) {
     conn->state = AMQP_CONN_AWAITS_START_OK;
 }
 
-// MECHANISMS. Each returns whether the response has its form.
+// MECHANISMS. Each function returns whether the response is well-formed.
 
 static bool amqplain_read(struct rt_bytes response, struct broker_login *login) {
     return proto_amqp_find_string(response, "LOGIN", &login->user) &&
@@ -214,7 +214,7 @@ static void on_vhost_gone(struct amqp_vhost_hold *hold) {
                    AMQP_TEXT(conn->vhost_name));
 }
 
-// The rights come first, so that a stranger does not learn which vhosts exist.
+// Rights are checked before the vhost is opened, so a stranger does not learn which vhosts exist.
 static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
     const struct broker_access access =
@@ -236,7 +236,8 @@ static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned righ
     amqp_vhost_open(&conn->hold, conn->server, rt_buf_bytes(&conn->space));
 }
 
-// Clients take a close before this method for a wrong password, so a limit is reported only here.
+// A connection limit is reported only here, at connection.open: clients take an earlier close for a
+// wrong password.
 static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *method) {
     if (conn->net.admission.refusal)
         return amqp_conn_fail(conn, method->id,

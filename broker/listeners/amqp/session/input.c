@@ -6,7 +6,8 @@
 #include "runtime/exact_slab.h"
 
 enum {
-    // While its tenant has no memory, the incomplete messages of a connection may take this part.
+    // While its tenant has no memory, a connection's incomplete messages may take
+    // 1/CROWDING_DIVISOR of the tenant's budget.
     CROWDING_DIVISOR = 64,
     SPARE_CHANNELS = 2048  // beyond the limit, for channels that are closing
 };
@@ -29,7 +30,8 @@ static void incoming_keep(struct amqp_channel *channel, struct rt_bytes bytes) {
         crowding_refuse(conn);
 }
 
-// A large body is charged already, and its message takes over the slab.
+// Stores a piece of the body. A large body is charged already, and gets its own slab, which the
+// message takes over.
 static void body_keep(struct amqp_channel *channel, struct rt_bytes piece) {
     struct amqp_incoming *incoming = &channel->incoming;
     if (incoming->body_size <= AMQP_LARGE_BYTES) return incoming_keep(channel, piece);
@@ -124,7 +126,7 @@ static void channel_frame_take(struct amqp_conn *conn, const struct proto_amqp_f
     if (channel->state != AMQP_CHANNEL_CLOSING)
         return amqp_conn_fail(conn, expected->cause, PROTO_AMQP_UNEXPECTED_FRAME,
                               "expected %s frame instead", expected->fault);
-    // A client that is told of the close may give up its message in the middle.
+    // A client that is told of the channel's close may stop in the middle of a message.
     amqp_pressure_clear_incoming(channel);
     if (frame->type == PROTO_AMQP_FRAME_METHOD) method_take(channel, frame->payload);
 }
@@ -153,7 +155,7 @@ static bool frame_fits(const struct amqp_conn *conn, size_t size) {
     return size <= (size_t)conn->frame_max + PROTO_AMQP_FRAME_OVERHEAD;
 }
 
-// Of a frame that is too large only the head is taken.
+// For a frame that is too large, returns only the size of its head.
 size_t amqp_input_measure(const struct amqp_conn *conn, struct rt_bytes have) {
     if (conn->has_lost_framing) return have.size;
     if (conn->state == AMQP_CONN_AWAITS_HEADER) return PROTO_AMQP_PROTOCOL_HEADER_SIZE;

@@ -29,7 +29,8 @@ void amqp_do_recover(struct amqp_channel *channel, const struct proto_amqp_metho
 void amqp_do_tx_select(struct amqp_channel *channel, const struct proto_amqp_method *method);
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method);
 void amqp_do_tx_rollback(struct amqp_channel *channel, const struct proto_amqp_method *method);
-// Keeps a routed message until the commit. `is_returned`: it then goes back to the publisher.
+// Keeps a routed message until the commit. If `is_returned`, the commit returns it to the
+// publisher.
 void amqp_transaction_add(struct amqp_channel *channel, const struct amqp_message *message,
                           const struct amqp_route *route, bool is_returned);
 // Forgets the uncommitted publishes and settlements.

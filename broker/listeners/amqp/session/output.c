@@ -9,7 +9,8 @@ static struct rt_writer output_reserve(struct amqp_conn *conn, size_t size) {
     return rt_writer_over(rt_conn_reserve(&conn->net.stream, size), size);
 }
 
-// Credit limits deliveries. All other output is limited by not reading the requests.
+// Counts output other than deliveries while the socket is full. Such output is limited by not
+// reading requests, whereas credit limits deliveries.
 static void unread_note(struct amqp_conn *conn, uint32_t method_id, size_t size) {
     if (method_id != PROTO_AMQP_BASIC_DELIVER && rt_conn_is_full(&conn->net.stream))
         conn->unread_bytes += size;
@@ -42,8 +43,8 @@ static void large_content_write(const struct amqp_channel *channel, struct rt_by
     }
 }
 
-// The body is copied, so that a client that does not read keeps no buffer of the storage, and its
-// output counts in the budget of the sockets.
+// The body is copied, so that a client that does not read pins no storage buffer, and its output
+// counts in the sockets' budget.
 void amqp_output_message(const struct amqp_channel *channel, const struct proto_amqp_method *method,
                          const struct amqp_message *message, uint32_t delivery_count) {
     struct amqp_conn *conn = channel->conn;

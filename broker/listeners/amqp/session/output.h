@@ -13,7 +13,7 @@ void amqp_output_method(struct amqp_conn *conn, uint16_t channel,
 void amqp_output_message(const struct amqp_channel *channel, const struct proto_amqp_method *method,
                          const struct amqp_message *message, uint32_t delivery_count);
 void amqp_output_heartbeat(struct amqp_conn *conn);
-// Whether so much output waits that not even messages which are on their way may be added.
+// Whether so much output is pending that not even deliveries already in flight may be added.
 bool amqp_output_overflows(const struct amqp_conn *conn);
 
 #endif

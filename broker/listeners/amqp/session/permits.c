@@ -4,7 +4,7 @@
 
 enum { PERMITS_MAX = 65536, KNOWN_EXCHANGES = 4, KNOWN_QUEUES = 32 };
 
-// What a connection was found to be allowed to publish, under one generation of the rules.
+// Caches what a connection may publish, for one generation of the rules.
 struct amqp_clearance {
     uint64_t generation;  // 0: nothing is known
     bool may_impersonate, checks_all_queues, checks_tied_queues;
@@ -26,7 +26,7 @@ struct amqp_permit {
     struct broker_grant grant;
     struct rt_buf key;  // the action, the subscription as a short string, the topic
 
-    // While it is checked.
+    // These are used while the permission is being checked.
     struct broker_permission check;
     struct amqp_channel *channel;
     uint32_t method_id;
@@ -47,7 +47,7 @@ static void reader_refuse(const struct amqp_subscriber *subscriber) {
         access_refuse(subscriber->channel, false, "queue", subscriber->queue->address.name);
 }
 
-// With no name, the readers of any queue.
+// Closes the channels that read from `queue`, or from any queue if the name is empty.
 static void readers_refuse(struct amqp_conn *conn, struct rt_bytes queue) {
     for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
         rt_list_each (node, &channel->subscribers) {
@@ -73,7 +73,8 @@ static void on_rights_left(struct amqp_rights_check *check, rt_err err, unsigned
                    AMQP_TEXT(conn->vhost_name));
 }
 
-// The role may have got the other right in exchange.
+// Removes a right. If none is left, checks again before closing: the role may have got the other
+// right in exchange.
 static void right_lose(struct amqp_conn *conn, enum amqp_right right) {
     conn->rights &= ~(unsigned)right;
     clearance_forget(conn);
@@ -103,7 +104,7 @@ static void right_watch(struct amqp_conn *conn, enum amqp_right right, struct br
     if (conn->rights & right) broker_grant_watch(grant, &conn->principal, &access);
 }
 
-// The grants of rights that have ended stay, and report their revocation.
+// Grants for rights that have ended stay watched, and report their revocation.
 void amqp_permits_set_rights(struct amqp_conn *conn, unsigned rights) {
     conn->rights = rights;
     conn->needs_no_grants = broker_principal_needs_no_grants(&conn->principal);
@@ -224,7 +225,8 @@ static struct asking asking_of(struct amqp_channel *channel, amqp_step_fn *again
                            again};
 }
 
-// Follows a refusal of the guard. A declare may depend on what another broker has just declared.
+// Handles a refusal by the guard: rechecks the rights once, then fails the channel. A declare also
+// syncs, since it may depend on what another broker has just declared.
 static bool asking_fail(const struct asking *asking) {
     struct amqp_channel *channel = asking->channel;
     struct amqp_conn *conn = channel->conn;

@@ -22,7 +22,7 @@ void amqp_permits_watch(struct amqp_subscriber *subscriber);
 // Closes the channel if the message is a dead letter from a topic that the client is denied.
 void amqp_permits_check_delivery(struct amqp_channel *channel, const struct amqp_message *message);
 
-// A publish calls these three in their order. A connection remembers their results.
+// A publish calls these three in this order. The connection caches their results.
 bool amqp_permits_allow_publish(struct amqp_channel *channel, struct rt_bytes exchange,
                                 amqp_step_fn *again);
 bool amqp_permits_allow_any_user_id(const struct amqp_conn *conn);

@@ -42,7 +42,7 @@ bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size) {
     return false;
 }
 
-// ROOM FOR PUBLISHES. They take at most half of the tenant's memory in flight, since their copies
+// MEMORY FOR PUBLISHES. They take at most half of the tenant's in-flight memory, since their copies
 // and the deliveries need the rest.
 
 enum level { LEVEL_PLENTY, LEVEL_SCARCE, LEVEL_EXHAUSTED };
@@ -58,8 +58,8 @@ static enum level level_of(const struct amqp_conn *conn) {
     return rt_share_admits(limit, used, own, 0) ? LEVEL_SCARCE : LEVEL_EXHAUSTED;
 }
 
-// The body needs room for its first copy, too. Paused connections keep their buffers, so a body
-// does not wait while the tenant publishes nothing else.
+// Whether there is memory for the announced body and its first copy. Paused connections keep their
+// buffers, so a body does not wait while the tenant publishes nothing else.
 static bool body_has_room(const struct amqp_conn *conn) {
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
     return rt_budget_admits(flight, 2 * conn->announcer->incoming.body_size) ||
@@ -73,7 +73,7 @@ static bool conn_has_room(struct amqp_conn *conn) {
     if (moving >= (size_t)conn->server->settings->publish_bytes_max) return false;
     if (level != LEVEL_PLENTY && moving >= SCARCE_SHARE_BYTES) return false;
     if (conn->announcer && !body_has_room(conn)) return false;
-    // Only further input can free this memory, so waiting for it would never end.
+    // Only further input can free the memory of incomplete messages, so waiting would never end.
     if (!moving && held[AMQP_MEMORY_INCOMPLETE] > SCARCE_SHARE_BYTES) return true;
     return level != LEVEL_EXHAUSTED && ((conn->uncommitted_bytes && !moving) ||
                                         !broker_principal_role_is_full(&conn->principal));
@@ -155,7 +155,8 @@ void amqp_pressure_steer(struct amqp_conn *conn) {
     broker_net_conn_set_reading(&conn->net, conn->net.is_paused);
 }
 
-// A full queue in memory may be waiting for acknowledgements that lie behind the unread publish.
+// Whether pausing could deadlock: a full queue in memory may be waiting for acknowledgements that
+// lie behind the unread publish.
 static bool conn_may_block_itself(const struct amqp_conn *conn) {
     if (conn->appends) return false;
     for (const struct amqp_channel *at = conn->channels; at; at = at->hh.next) {

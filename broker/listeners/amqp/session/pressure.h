@@ -9,13 +9,15 @@
 
 void amqp_pressure_charge(struct amqp_conn *conn, enum amqp_memory kind, size_t size);
 void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t size);
-// Whether the role and the tenant may hold so much more for long. broker_principal_charge follows.
+// Whether the role and the tenant may hold `size` more bytes for a long time. If so, call
+// broker_principal_charge.
 bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size);
 
-// The method frame of a publish has arrived.
+// Called when the method frame of a publish has arrived.
 void amqp_pressure_note_publish(struct amqp_conn *conn);
-// The header of a large body has arrived. No frame is read until the whole body is charged. Returns
-// false if there is no room, and the connection cannot wait since other bodies are incomplete.
+// Called when the header of a large body has arrived. No frame is read until the whole body is
+// charged. Returns false if memory is short and the connection cannot wait, since other bodies are
+// incomplete.
 bool amqp_pressure_note_body(struct amqp_channel *channel);
 void amqp_pressure_charge_incoming(struct amqp_channel *channel, size_t size);
 void amqp_pressure_clear_incoming(struct amqp_channel *channel);  // the channel expects a method

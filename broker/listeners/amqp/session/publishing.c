@@ -58,7 +58,7 @@ static bool exchange_takes(struct amqp_channel *channel, const struct amqp_route
     return false;
 }
 
-// RabbitMQ reports a fault of the exchange before one of the message.
+// Refuses an invalid message. As in RabbitMQ, an error about the exchange is reported first.
 static void message_refuse(struct amqp_channel *channel, struct rt_bytes exchange,
                            const struct proto_amqp_error *error) {
     const struct amqp_route route = {.exchange =

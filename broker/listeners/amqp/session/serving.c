@@ -33,7 +33,8 @@ static void state_time_out(struct amqp_conn *conn) {
     if (!conn->net.is_closed) rt_conn_close(&conn->net.stream, RT_OK);
 }
 
-// While a socket is not read, only a write shows that its client has gone.
+// Sends a heartbeat if one is due. A blocked connection always gets them: while a socket is not
+// read, only a write shows that its client has gone.
 static void heartbeat_send(struct amqp_conn *conn) {
     if (!conn->heartbeat_s && !conn->is_blocked) return;
     uint64_t half_ns = (conn->heartbeat_s ? conn->heartbeat_s : PROBE_S) * RT_NS_PER_S / 2;
@@ -56,7 +57,8 @@ static void silence_check(struct amqp_conn *conn) {
     rt_conn_close(&conn->net.stream, RT_OK);
 }
 
-// The deliveries are searched at most once a second. A blocked client cannot acknowledge.
+// Closes the channel if an acknowledgement is overdue, checking at most once a second. A blocked
+// client is spared, since it cannot acknowledge.
 static void consumer_timeout_check(struct amqp_channel *channel) {
     struct amqp_conn *conn = channel->conn;
     if (!is_due(conn, channel->timeout_ns)) return;

@@ -36,7 +36,7 @@ struct amqp_sessions {
 
 // CONNECTIONS
 
-// A connection only moves down this list.
+// A connection's state only moves forward in this list.
 enum amqp_conn_state {
     AMQP_CONN_AWAITS_HEADER,
     AMQP_CONN_AWAITS_START_OK,
@@ -48,7 +48,7 @@ enum amqp_conn_state {
     AMQP_CONN_CLOSING     // The last method was sent, and the channels only clean up.
 };
 
-// What a connection holds memory in flight for.
+// The purposes for which a connection holds in-flight memory.
 enum amqp_memory {
     AMQP_MEMORY_INCOMPLETE,  // messages whose frames are arriving
     AMQP_MEMORY_WAITING,     // commands behind another one of their channel
@@ -162,7 +162,7 @@ enum amqp_channel_state {
     AMQP_CHANNEL_CLOSING  // The broker has sent a close.
 };
 
-// The part of a channel that each channel.open begins anew.
+// The state of a channel that each channel.open resets.
 struct amqp_channel_use {
     bool confirms, is_transactional;
     bool confirms_singly;  // A nack has overtaken other answers.
@@ -243,7 +243,7 @@ static inline uint64_t amqp_conn_wall_ms(const struct amqp_conn *conn) {
     return rt_machine_wall_ns(rt_loop_machine(conn->server->loop)) / RT_NS_PER_MS;
 }
 
-// A token may come with any login name, so the role counts if there is one.
+// Returns the role if there is one, or else the login name: a token may come with any login name.
 static inline struct rt_bytes amqp_conn_user(const struct amqp_conn *conn) {
     const char *role = conn->principal.role;
     return role ? rt_bytes_of(role) : rt_buf_bytes(&conn->login_name);

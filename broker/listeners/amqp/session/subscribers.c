@@ -75,7 +75,7 @@ void amqp_subscriber_retire(struct amqp_subscriber *subscriber) {
     amqp_subscriber_tidy(subscriber);
 }
 
-// The credit goes first, or the messages of one consumer would be requeued to the next.
+// Withdraws all credit first, or the messages of one consumer would be requeued to the next.
 void amqp_subscribers_close(struct amqp_channel *channel) {
     for (struct amqp_subscriber *at = channel->consumers; at; at = at->hh.next) {
         if (!at->queue) continue;
@@ -98,9 +98,9 @@ static void on_cancelled(void *context) {
     amqp_subscriber_retire(subscriber);
 }
 
-// CREDIT. The queue keeps to a consumer's own prefetch. Under a limit of the channel every consumer
-// is offered all the room, and what arrives beyond it is given back. As in RabbitMQ, a consumer
-// without acknowledgements uses none of the room, but waits while there is none.
+// CREDIT. The queue enforces a consumer's own prefetch. Under a channel-wide limit every consumer
+// is offered all the free capacity, and excess deliveries are given back. As in RabbitMQ, a
+// consumer without acknowledgements uses no capacity, but waits while there is none.
 
 static bool channel_takes_messages(const struct amqp_channel *channel) {
     return amqp_channel_is_open(channel) && rt_conn_is_open(&channel->conn->net.stream);
@@ -158,8 +158,8 @@ static void on_recalled(void *context, uint64_t cookie, const struct amqp_queue_
     amqp_subscriber_unref(subscriber);
 }
 
-// Deliveries that are on their way must not overtake the message that goes back. The answer to any
-// question arrives behind them.
+// Keeps deliveries in flight from overtaking a message that is given back. Sends a STATS request,
+// since the reply to any request arrives behind them.
 static void recall_begin(struct amqp_subscriber *subscriber) {
     const struct amqp_destination queue = amqp_destination_of(subscriber->queue);
     subscriber->is_recalling = true;
@@ -183,9 +183,9 @@ static void on_memory(struct rt_account_wait *wait) {
     }
 }
 
-// The output is a copy of the message, which many connections may get at once. The message
-// itself may be what makes the memory tight, so it does not count. Its entry may not fit beside it
-// at all. So one of the connections that have waited for memory delivers in any case.
+// Whether there is memory to copy a message into the output; many connections may do so at once.
+// The message itself does not count, since it may be what makes memory tight. Its entry may never
+// fit beside it, so one of the connections that have waited for memory delivers in any case.
 static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
     struct amqp_conn *conn = subscriber->channel->conn;
     const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
@@ -282,7 +282,8 @@ void amqp_subscriber_settle(const struct amqp_settlement *settlement) {
 
 // OPENING
 
-// The consumer's argument counts before the queue's term, and that before the broker's key.
+// Returns the consumer timeout: the consumer's argument, or else the queue's, or else the broker's
+// setting.
 static uint64_t timeout_of(const struct amqp_subscriber *subscriber) {
     struct proto_amqp_value value;
     uint64_t timeout_ms = subscriber->queue->terms.consumer_timeout_ms;

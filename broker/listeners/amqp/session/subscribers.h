@@ -18,14 +18,15 @@ void amqp_subscriber_unref(struct amqp_subscriber *subscriber);
 
 // Returns the credit that a consumer should get now, and counts it as given.
 struct amqp_credit amqp_subscriber_take_credit(struct amqp_subscriber *subscriber);
-// Corrects the credit of all consumers, after a change of the channel's room or of the socket's.
+// Adjusts the credit of all consumers after the free capacity of the channel or the socket has
+// changed.
 void amqp_subscribers_give_credit(struct amqp_channel *channel);
 
-// The delivery has left the channel's tags. amqp_subscriber_tidy follows.
+// Call this once the delivery is removed from the channel's tags, and then amqp_subscriber_tidy.
 void amqp_subscriber_settle(const struct amqp_settlement *settlement);
 // Closes the subscriber if it has no further use.
 void amqp_subscriber_tidy(struct amqp_subscriber *subscriber);
-// The subscriber gets no more messages, and its tag is free. This may close it.
+// Stops deliveries to the subscriber and frees its tag. This may close the subscriber.
 void amqp_subscriber_retire(struct amqp_subscriber *subscriber);
 // Closes all subscribers, which requeues their messages.
 void amqp_subscribers_close(struct amqp_channel *channel);

@@ -20,7 +20,7 @@ struct amqp_tags {
 };
 
 void amqp_tags_fini(struct amqp_tags *tags);
-// Unless its tag is the largest, amqp_tags_sort has to follow before the next look-up.
+// Unless the item's tag is the largest, call amqp_tags_sort before the next look-up.
 void amqp_tags_add(struct amqp_tags *tags, struct amqp_unacked item);
 void amqp_tags_sort(struct amqp_tags *tags);
 // These return NULL if there is none. An item is valid until the table changes.

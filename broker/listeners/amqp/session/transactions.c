@@ -216,7 +216,8 @@ static bool publish_is_permitted(struct amqp_channel *channel, const struct unco
     return may;
 }
 
-// Without the deleted queue an exchange would have chosen another, which lacks the message.
+// Whether a queue that an exchange chose has been deleted since. The exchange would now choose
+// another, which lacks the message.
 static bool publish_has_lost_choice(const struct amqp_channel *channel,
                                     const struct uncommitted *publish) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
@@ -226,8 +227,8 @@ static bool publish_has_lost_choice(const struct amqp_channel *channel,
     return count < publish->chosen_count;
 }
 
-// A large commit goes on as its earlier publishes are stored. It does not wait here for a full
-// queue in memory, which may need its settlements.
+// Sends a commit's publishes; a large commit continues as the earlier ones are stored. It does not
+// wait here for a full queue in memory, which may need the commit's settlements.
 static void commit_publish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     struct amqp_conn *conn = channel->conn;
     unsigned count = 0;

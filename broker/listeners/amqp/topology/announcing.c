@@ -1,6 +1,6 @@
-// A bind or a policy is answered when the other brokers route by it. In a round, the keeper asks
-// each of them to sync the vhost. A broker that does not answer in time learns of the change from
-// the metadata service, and later rounds leave it out until its call has ended.
+// The reply to a bind or a policy waits until the other brokers route by it. In a round, the keeper
+// asks each of them to sync the vhost. A broker that times out learns of the change from the
+// metadata service, and later rounds leave it out until its call has ended.
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/service/rpc/remote.h"
 
@@ -29,7 +29,7 @@ static void round_end(struct amqp_keeper *keeper) {
     amqp_keeper_step_soon(keeper);
 }
 
-// The calls of the present round are the last ones in the list.
+// Ends the round if none of its calls is open. They are the last ones in the list.
 static void round_check(struct amqp_keeper *keeper) {
     const struct amqp_announcing *self = &keeper->announcing;
     if (self->is_listing) return;

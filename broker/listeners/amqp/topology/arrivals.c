@@ -27,8 +27,8 @@ static enum amqp_arrival_step alias_change(struct amqp_arrival *self, enum amqp_
                                                      .copied_id = alias});
 }
 
-// The cluster with `own` has seen `other` alive. Only then are the two known to be twins, and not a
-// deleted queue and its successor.
+// Handles the report that the cluster with the id `own` has seen `other` alive. Only then are the
+// two known to be twins, and not a deleted queue and its successor.
 static enum amqp_arrival_step twin_confirm(struct amqp_arrival *self,
                                            const struct amqp_model *model, uint64_t own,
                                            uint64_t other) {
@@ -47,7 +47,8 @@ static bool is_twin(const struct amqp_item *item, const struct amqp_record *reco
            proto_amqp_table_equal(own.arguments, record->arguments);
 }
 
-// The messages of both twins together might exceed the limit.
+// Whether the queue drops messages at a limit, which the messages of both twins together might
+// exceed.
 static bool drops_at_limit(const struct amqp_queue_item *queue) {
     const struct amqp_queue_terms terms =
         amqp_queue_terms_of(queue->queue.arguments, (struct amqp_queue_policies){0});
@@ -75,7 +76,7 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
         self->twin_id = record->id;
         return AMQP_ARRIVAL_OFFERS;
     }
-    // The discard of the tombstone would delete the new topic.
+    // Waits, since discarding the tombstone would delete the new topic.
     if (is_queue && has_tombstone(model, record)) return AMQP_ARRIVAL_WAITS;
     return change(self, (struct amqp_change_request){
                             .action = is_queue ? AMQP_DECLARE_QUEUE : AMQP_DECLARE_EXCHANGE,
@@ -88,9 +89,10 @@ static enum amqp_arrival_step end_add(struct amqp_arrival *self, const struct am
                             .copied_id = record->id});
 }
 
-// An exchange or queue ends with the last of its ids, so a cluster deletes only what it has known.
-// It does not know the queues in memory that keep an auto-delete exchange in use here. That
-// exchange gets a new id, under which it travels again.
+// Removes one id of an exchange or queue, which is deleted with its last id, so a cluster deletes
+// only what it has known. Another cluster does not know the queues in memory that keep an
+// auto-delete exchange in use here. That exchange gets a new id, under which it is replicated
+// again.
 static enum amqp_arrival_step end_remove(struct amqp_arrival *self, const struct amqp_end *end,
                                          uint64_t id) {
     const struct amqp_exchange_item *exchange = end->exchange;

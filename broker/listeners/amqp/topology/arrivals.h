@@ -14,7 +14,7 @@ enum amqp_arrival_step {
     AMQP_ARRIVAL_IS_INVALID
 };
 
-// Zeroed at first but for the inputs.
+// Set the inputs and zero the rest before use.
 struct amqp_arrival {
     const char *key;
     const json_t *value;  // NULL: a tombstone

@@ -99,7 +99,8 @@ static void change_complete(struct amqp_change *change, const struct amqp_job *j
     if (!change->error.code && job->queue_id) {
         const struct amqp_queue_definition *queue =
             amqp_queue_find(vhost, amqp_intent_name(&job->intent));
-        // If the queue has been deleted already, the declare counts as the later of the two.
+        // If the queue has been deleted already, the declare is repeated, as if it came after the
+        // deletion.
         if ((!queue || queue->address.id != job->queue_id) && !job->intent.request.copied_id)
             return change_send(change, vhost, &job->intent);
         change->queue = queue;
@@ -123,7 +124,8 @@ static void on_changed(struct rt_task *task) {
     job_free(job);
 }
 
-// Frameworks repeat their declarations for each connection, and some for each message.
+// Whether this loop's copy shows that the request changes nothing. Frameworks repeat their
+// declarations for each connection, and some for each message.
 static bool is_in_force(const struct amqp_vhost *vhost, const struct amqp_intent *intent) {
     struct amqp_plan plan = {0};
     struct proto_amqp_error error;

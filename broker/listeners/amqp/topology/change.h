@@ -43,13 +43,13 @@ struct amqp_change_request {
     bool is_to_exchange, is_of_operator;
     int32_t priority;
     uint64_t queue_id;
-    // Not 0: a declare, bind or unbind copies what another cluster has. A new exchange or queue
+    // If not 0, a declare, bind or unbind copies what another cluster has. A new exchange or queue
     // gets this id, and a binding from the default exchange is an alias.
     uint64_t copied_id;
     uint64_t connection;  // random, since all brokers share these ids; 0: the management API
 };
 
-// Zeroed at first but for `done`.
+// Set `done` and zero the rest before use.
 struct amqp_change {
     void (*done)(struct amqp_change *change);
 
@@ -67,8 +67,9 @@ struct amqp_change {
 // reported, and the caller need not hold the vhost any longer.
 bool amqp_change_start(struct amqp_change *change, struct amqp_vhost *vhost,
                        const struct amqp_change_request *request);
-// `done` is not called, and the struct may be freed. The change goes on, but an exclusive or
-// server-named queue that it creates is deleted again. Harmless if no change is under way.
+// Cancels the callback: `done` is not called, and the struct may be freed. The change continues,
+// but an exclusive or server-named queue that it creates is deleted again. Harmless if no change is
+// under way.
 void amqp_change_abandon(struct amqp_change *change);
 
 // Makes the checks that a request has to pass in an empty vhost, apart from the existence of what

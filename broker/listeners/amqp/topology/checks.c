@@ -16,7 +16,7 @@
 
 // SETTINGS: the arguments of queues. Policies name them without "x-".
 
-// The forms before FLAG are numbers, and those behind it strings.
+// The forms before FLAG are numbers, and those after it are strings.
 enum form {
     ANYTHING,
     INTEGER,
@@ -119,7 +119,7 @@ static rt_err value_check(const struct setting *setting, const struct proto_amqp
     if (form != FLAG && form != CHOICE && value->bytes.size > AMQP_NAME_MAX)
         return rt_why_set(why, RT_EINVAL, "longer than %d bytes", AMQP_NAME_MAX);
     if (form != CHOICE || rt_comma_list_has(setting->choices, value->bytes)) return RT_OK;
-    // RabbitMQ gives either one word, or a sentence with the value.
+    // RabbitMQ's error text is either one word, or a sentence with the value.
     if (!strchr(setting->refusal, ' ')) return rt_why_set(why, RT_EINVAL, "%s", setting->refusal);
     return rt_why_set(why, RT_EINVAL, "\"%s '%.*s'\"", setting->refusal, AMQP_TEXT(value->bytes));
 }
@@ -239,7 +239,8 @@ static enum proto_amqp_code queue_arguments_check(const struct amqp_resource *qu
     return PROTO_AMQP_OK;
 }
 
-// A vhost has the permissions of its namespace, which cover no other topics.
+// Returns why a topic is invalid for x-pulsar-topic, or NULL. A vhost's permissions cover only the
+// topics of its namespace.
 static const char *pulsar_topic_fault(struct rt_bytes space, struct rt_bytes full) {
     struct broker_name name;
     if (broker_name_parse(full, &name) || !name.is_persistent) return "expected a persistent topic";
@@ -296,8 +297,8 @@ static enum proto_amqp_code replicated_check(const struct amqp_resource *queue,
                   AMQP_RESOURCE_OF(queue));
 }
 
-// Such a queue would share its topic with the parked messages of another queue, which its users
-// may have no permission to read.
+// Refuses a name with the parked suffix. Such a queue would share its topic with the parked
+// messages of another queue, which its users may have no permission to read.
 static enum proto_amqp_code suffix_check(const struct amqp_resource *queue, struct rt_bytes name) {
     if (!rt_bytes_ends_with(name, BROKER_PARKED_SUFFIX)) return PROTO_AMQP_OK;
     return proto_amqp_error_set(queue->error, PROTO_AMQP_ACCESS_REFUSED,
@@ -311,7 +312,7 @@ enum proto_amqp_code amqp_check_new_queue(const struct amqp_resource *queue, str
                                           const struct amqp_change_request *request) {
     const struct amqp_queue_terms terms =
         amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0});
-    // Another cluster may have generated the name.
+    // A copied queue skips the name checks, since another cluster may have generated its name.
     enum proto_amqp_code code =
         request->copied_id ? PROTO_AMQP_OK : prefix_check(queue, request->name);
     if (!code && !request->copied_id) code = suffix_check(queue, request->name);

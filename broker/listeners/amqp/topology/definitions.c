@@ -10,7 +10,7 @@
 #define TWIN_PREFIX "twin/"
 #define BINDING_PREFIX "binding/"
 
-// Larger arguments of a binding stand in its key as a digest.
+// A binding's arguments above this size appear in its key as a digest.
 enum { KEY_ARGUMENTS_MAX = 768, ID_FIELD_SIZE = AMQP_ID_DIGITS + 1, DIGEST_SIGN = '#' };
 
 // KEYS
@@ -86,7 +86,8 @@ static const struct amqp_item *item_of(const struct amqp_end *end) {
     return end->exchange ? &end->exchange->item : &end->queue->item;
 }
 
-// Another cluster may have deleted the own id of an auto-delete exchange that is in use here.
+// Prefers an alias for an auto-delete exchange: another cluster may have deleted its own id while
+// it is in use here.
 static uint64_t preferred_id(const struct amqp_end *end) {
     const uint64_t alias = amqp_end_next_id(end, end->id);
     return alias && end->exchange && end->exchange->exchange.is_auto_delete ? alias : end->id;
@@ -116,7 +117,8 @@ static void binding_visit(struct visit *self, const struct amqp_binding_item *bi
     }
 }
 
-// A binding counts only while both its ends exist, so its keys change with theirs.
+// Visits the keys of an exchange or queue. A binding counts only while both its ends exist, so its
+// keys change with theirs.
 static void end_visit(struct visit *self, const struct amqp_end *end) {
     struct amqp_record record;
     if (!end_travels(end) || amqp_record_decode(item_of(end)->data, &record)) return;
@@ -161,7 +163,8 @@ static bool has_key(const struct amqp_record *record, const char *key) {
     return is_equal;
 }
 
-// Returns nothing unless the item, with the ids of the key, has that key.
+// Returns the item's definition, with the ids taken from `key`, if its key is then `key`. Otherwise
+// returns an empty one.
 static struct amqp_definition candidate_check(const struct amqp_item *item, const char *key) {
     struct amqp_definition found = {item, {.flags = 0}};
     struct amqp_record *record = &found.record;

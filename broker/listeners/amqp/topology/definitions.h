@@ -1,15 +1,17 @@
-// The records of a vhost as definitions that travel between clusters (README.md). Pure.
+// The records of a vhost as definitions that are replicated between clusters (README.md). Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_DEFINITIONS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_DEFINITIONS_H
 
 #include "broker/listeners/amqp/topology/model.h"
 #include "runtime/json/json.h"
 
-// KEYS. A key is a text with a NUL behind it.
+// KEYS. A key is a NUL-terminated string.
 
-// Replaces the content of `key`. The record has the ids under which it travels.
+// Writes the record's key into `key`, replacing its content. The record must have the ids under
+// which it is replicated.
 const char *amqp_definition_key(const struct amqp_record *record, struct rt_buf *key);
-// The key by which the cluster with `own` says that it has seen an equal definition with `other`.
+// Returns the key by which the cluster with the id `own` reports that it has seen an equal
+// definition with the id `other`.
 const char *amqp_twin_key(uint64_t own, uint64_t other, struct rt_buf *key);
 bool amqp_twin_key_parse(const char *key, uint64_t *own, uint64_t *other);
 
@@ -31,7 +33,8 @@ struct amqp_definition amqp_definition_find(const struct amqp_model *model, cons
 const struct amqp_end *amqp_definition_end(const struct amqp_model *model, uint64_t id);
 
 json_t *amqp_definition_value(const struct amqp_record *record);
-// The record borrows from `memory`. RT_ECORRUPT: the value is invalid, or does not fit the key.
+// The record borrows from `memory`. Fails with RT_ECORRUPT if the value is invalid or does not
+// match the key.
 rt_err amqp_definition_decode(const char *key, const json_t *value, struct rt_buf *memory,
                               struct amqp_record *record);
 

@@ -73,11 +73,13 @@ static void job_begin(struct amqp_keeper *keeper, struct amqp_job *job) {
     rt_list_init(&job->progress.link);
     rt_list_init(&job->progress.rivals);
     rt_timer_init(&job->progress.pause, keeper->server->loop, on_pause_over, "amqp.job_pause");
-    // In a long outage an unroutable message must not hold up its channel for seconds each time.
+    // In a long outage a sync fails at once, so unroutable messages do not each hold up their
+    // channel for seconds.
     keeper->is_cut_off &= broker_service_lacks_metadata(keeper->server->service);
     if (job->is_sync && keeper->is_cut_off) return job_finish(job, RT_EUNREACHABLE);
     if (job->is_sync) return job_sync(job);
-    // Otherwise another broker may just have deleted what a client declares or binds again.
+    // With a shared folder and a reachable metadata service, sync first: another broker may just
+    // have deleted what a client declares or binds again.
     job->is_model_trusted = !broker_folder_is_shared(keeper->folder) ||
                             broker_service_lacks_metadata(keeper->server->service);
     HASH_FIND(progress.hh, keeper->subjects, &job->subject, sizeof(job->subject), rival);
@@ -100,7 +102,7 @@ void amqp_jobs_answer(struct rt_list *jobs) {
     while (!rt_list_is_empty(jobs)) job_answer(job_of(rt_list_pop_front(jobs)));
 }
 
-// The namespace may have a new keeper, which does not serve the copies of the former one.
+// Cancels the job if the namespace has a new keeper, which does not serve the former one's copies.
 void amqp_job_receive(struct rt_task *task) {
     struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
     const struct amqp_server *caller = job->vhost->server;
@@ -120,7 +122,8 @@ void amqp_jobs_delete_queue(struct amqp_keeper *keeper, struct rt_bytes name, ui
 
 // FAILING
 
-// No client comes back to delete a queue in memory, or a private queue whose declare has failed.
+// Fails a job. Then deletes in the background what no client comes back for: a queue in memory
+// whose deletion has failed, or a private queue whose declare has failed.
 static void job_fail(struct amqp_job *job, rt_err err) {
     struct amqp_keeper *keeper = job->progress.keeper;
     const struct amqp_intent *intent = &job->intent;
@@ -164,7 +167,7 @@ static void repeats_release(struct amqp_keeper *keeper) {
     }
 }
 
-// A write ends by itself, at the latest with its connection.
+// Writing jobs do not time out here: a write ends by itself, at the latest with its connection.
 void amqp_jobs_expire(struct amqp_keeper *keeper) {
     list_expire(keeper, &keeper->queued);
     list_expire(keeper, &keeper->runnable);
@@ -177,9 +180,10 @@ void amqp_jobs_expire(struct amqp_keeper *keeper) {
 
 // RUNNING
 
-// Other brokers notice by themselves that they lack an exchange or a queue, but not a binding or a
-// policy. A repeated bind waits, too, since the first one may not have been answered yet. An
-// exchange that still chooses a deleted queue gives its message to none of the others.
+// Makes a routing change wait until it is announced: other brokers notice a missing exchange or
+// queue by themselves, but not a binding or a policy. A repeated bind waits too, since the first
+// may not have been answered yet. So does the deletion of a queue that an exchange may choose,
+// whose messages would reach no other queue.
 static void job_announce(struct amqp_job *job) {
     struct amqp_keeper *keeper = job->progress.keeper;
     enum amqp_action action = job->intent.request.action;
@@ -242,7 +246,7 @@ static void on_topic_checked(struct broker_remote_call *call, const struct broke
     job_finish(job, RT_OK);
 }
 
-// Also a stream without limits is checked, since a policy may give it some.
+// Checks the topic of a new stream, even one without limits, since a policy may add some.
 static void job_check_topic(struct amqp_job *job) {
     struct amqp_keeper *keeper = job->progress.keeper;
     struct rt_buf full = {0};
@@ -277,8 +281,8 @@ static void on_name_checked(struct broker_partitions_query *query, rt_err err) {
     job_finish(job, RT_OK);
 }
 
-// Other protocols would write to a partitioned topic with the name of the queue's topic, and not to
-// the queue. The check counts as a write, and the job plans again after it.
+// Checks that no partitioned topic has the name of the queue's topic: other protocols would write
+// to it and not to the queue. The check counts as a write, and the job plans again after it.
 static void job_check_name(struct amqp_job *job) {
     struct amqp_keeper *keeper = job->progress.keeper;
     struct rt_buf full = {0};

@@ -32,8 +32,8 @@ static void on_record(void *context, const struct broker_folder_record *change) 
     amqp_keeper_step_soon(keeper);
 }
 
-// The records of a killed broker stay until its metadata session expires, and would lock out the
-// clients that declare their queues again.
+// Deletes the queues that this broker had before its restart. A killed broker's records stay until
+// its metadata session expires, and would lock out clients that declare their queues again.
 static void former_queues_delete(struct amqp_keeper *keeper) {
     for (const struct amqp_queue_item *item = keeper->vhost->model.queues; item;
          item = item->by_name.next) {
@@ -60,7 +60,8 @@ static void folder_open(struct amqp_keeper *keeper) {
     broker_folder_sync(keeper->folder);
 }
 
-// THE NAMESPACE. The snapshot of a document says whether it exists, also if there is no document.
+// THE NAMESPACE. A document's snapshot says whether the namespace exists, even if there is no
+// document.
 
 static void spaces_list(const json_t *document, struct rt_bytes space, json_t *spaces) {
     (void)document;

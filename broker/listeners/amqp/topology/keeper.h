@@ -9,7 +9,7 @@
 #include "broker/service/documents/watch.h"
 #include "broker/service/rpc/brokers.h"
 
-// The way to the vhost of another loop.
+// The keeper's channel to another loop's copy of the vhost.
 struct amqp_copy {
     struct amqp_keeper *keeper;
     struct amqp_vhost *vhost;  // NULL: that loop has none
@@ -23,7 +23,8 @@ struct amqp_copy {
     rt_err end;
 };
 
-// Is told of each record before it is changed or removed, and after it is added or changed.
+// A callback for each record, called before it is changed or removed, and after it is added or
+// changed.
 struct amqp_record_watch {
     void (*told)(struct amqp_record_watch *watch, const struct amqp_item *item, bool goes);
 };
@@ -53,7 +54,8 @@ struct amqp_keeper {
 
     struct amqp_sweep {
         bool is_wanted;
-        // All records that existed when an item was seen, up to this clock, have been seen too.
+        // For each item seen up to this clock, all records that existed at that time have been seen
+        // too.
         uint64_t settled_clock;
         uint64_t ticket, ticket_clock;  // of the sync under way
         unsigned conflicts;
@@ -61,7 +63,8 @@ struct amqp_keeper {
         struct broker_folder_write write;
     } sweep;
     struct amqp_announcing {
-        // The model's clock at the start of the last round that has begun, and that has ended.
+        // The model's clock at the start of the last round that has begun, and of the last that has
+        // ended.
         uint64_t begun_clock, ended_clock;
         struct broker_remote_brokers brokers;
         bool is_listing;
@@ -93,7 +96,7 @@ void amqp_jobs_run(struct amqp_keeper *keeper);
 void amqp_jobs_end_cascades(struct amqp_keeper *keeper, uint64_t clock);
 // Fails the jobs that have waited too long, or all jobs of a keeper that has ended.
 void amqp_jobs_expire(struct amqp_keeper *keeper);
-// Whether a wait for the metadata service that began then has to end.
+// Whether a wait for the metadata service that began at `since_ns` has to end.
 bool amqp_wait_is_over(const struct amqp_server *server, uint64_t since_ns);
 void amqp_jobs_answer(struct rt_list *jobs);
 

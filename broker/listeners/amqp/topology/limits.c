@@ -41,7 +41,7 @@ json_t *amqp_held_read(struct broker_definition_worker *worker, const struct amq
     return is_held ? json_object() : NULL;
 }
 
-// A cluster that has left the list has no say.
+// Whether `cluster` has the policy. A cluster that has left the list counts as having it.
 static bool holds(struct broker_definition_worker *worker, const char *cluster,
                   const struct amqp_policy_item *policy) {
     struct rt_buf key = {0};
@@ -116,8 +116,8 @@ static rt_err policy_check(struct broker_definition_worker *worker, const struct
                       (const char *)harmed->queue.address.name.data);
 }
 
-// The queue with this id is to be created here, or merged with `item`, which has its name and
-// arguments.
+// Refuses an arriving queue if a local policy could remove its messages. The queue with this id is
+// to be created here, or merged with `item`, which has its name and arguments.
 static rt_err queue_check(struct broker_definition_worker *worker,
                           const struct amqp_queue_item *item, uint64_t id, struct rt_why *why) {
     const struct amqp_queue_terms bare =

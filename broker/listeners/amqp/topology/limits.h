@@ -9,17 +9,17 @@
 #include "broker/listeners/amqp/topology/arrivals.h"
 #include "broker/service/definitions/definitions.h"
 
-// The keys that begin so say which policies a cluster has. Only that cluster sets them.
+// Keys with this prefix say which policies a cluster has. Only that cluster sets them.
 #define AMQP_HELD_PREFIX "held/"
 
 // Visits this cluster's key for a policy.
 void amqp_held_key_visit(struct broker_definition_worker *worker, const struct amqp_item *policy,
                          amqp_definition_key_fn *visit);
-// Returns the value of the worker's key, which is such a key, or NULL.
+// Returns the value of the worker's key, which must have the prefix above, or NULL.
 json_t *amqp_held_read(struct broker_definition_worker *worker, const struct amqp_model *model);
 
-// Checks an arrival that has been decided. RT_EREFUSED: it could remove messages. RT_ENOTFOUND:
-// that is not known yet.
+// Checks a decided arrival. Fails with RT_EREFUSED if it could remove messages, and with
+// RT_ENOTFOUND if that is not known yet.
 rt_err amqp_limits_check(struct broker_definition_worker *worker, const struct amqp_model *model,
                          const struct amqp_arrival *arrival, struct rt_why *why);
 

@@ -7,10 +7,11 @@
 #include "runtime/digest/siphash.h"
 #include "runtime/text/pattern.h"
 
-// What the allocator, the hash tables, an end and the watch of the folder add to a record.
+// The memory overhead per record: the allocator, the hash tables, an amqp_end and the folder's
+// watch.
 enum { ITEM_BYTES = 256 };
 
-// Stored bindings have these ids.
+// The built-in exchanges. Their ids appear in stored bindings.
 static const struct {
     uint64_t id;
     const char *name, *type;
@@ -310,7 +311,7 @@ static size_t item_resident_size(const struct amqp_item *item) {
     return item->key.text[0] ? item_size(item->kind) + item->data.size + ITEM_BYTES : 0;
 }
 
-// Returns the struct for the kind, with only its item filled in.
+// Allocates the struct for this kind of record, with only its item filled in.
 static void *item_new(struct amqp_model *model, const struct broker_folder_record *change,
                       unsigned kind) {
     struct amqp_item *item = rt_alloc_zero(1, item_size(kind) + change->data.size);
@@ -366,7 +367,8 @@ static void item_remove(struct amqp_model *model, struct amqp_item *item,
     rt_list_remove(&item->link);
 }
 
-// A key that fits its record keeps names unique. An exchange or queue never changes under its id.
+// Whether a record may be applied. Its key must match it, which keeps names unique, and an exchange
+// or queue never changes under its id.
 static bool is_acceptable(const struct amqp_model *model, struct rt_bytes key,
                           const struct amqp_record *record) {
     if (key.data[strlen(AMQP_RECORD_PREFIX)] != record->kind) return false;
@@ -410,7 +412,8 @@ rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_rec
         added = item_new(model, change, is_unreadable ? 0 : record.kind);
         item_add(model, added);
     }
-    // A queue must not see the moment between two states of a policy: another one could apply.
+    // Replaces a policy in one step. In a gap between its two states another policy could apply to
+    // a queue.
     if (as_policy(former) || as_policy(added))
         amqp_policies_replace(model, as_policy(former), as_policy(added));
     rt_free(former);
@@ -442,7 +445,8 @@ void amqp_model_init(struct amqp_model *model, struct rt_bytes space, const char
     }
 }
 
-// Queues go first, since they borrow from policies, and their watches may still route.
+// Returns the next item to remove. Queues go first, since they borrow from policies, and their
+// watches may still route.
 static struct amqp_item *item_to_clear(const struct amqp_model *model) {
     if (model->queues) return &model->queues->item;
     return model->exchanges ? &model->exchanges->item : model->items;

@@ -26,7 +26,8 @@ struct amqp_item {
     struct amqp_key key;
 };
 
-// An id that a record has or a binding names.
+// An exchange or queue as one end of bindings. It exists for each id that a record has or a binding
+// names.
 struct amqp_end {
     UT_hash_handle hh;
     uint64_t id;
@@ -54,7 +55,7 @@ struct amqp_exchange_item {
     bool delays;
 };
 
-// A tombstone has this form, too, but no end and no policies.
+// A tombstone also uses this struct, but has no `end` and no policies.
 struct amqp_queue_item {
     struct amqp_item item;
     UT_hash_handle by_name;
@@ -73,7 +74,8 @@ struct amqp_binding_item {
     struct rt_list outgoing, incoming;
     struct amqp_rule *rule;           // NULL: it is an orphan
     struct amqp_candidate candidate;  // if its source chooses one destination
-    // Not 0: it routes nothing, and gives its destination this further id (README.md).
+    // If not 0, the binding routes nothing, and gives its destination this additional id
+    // (README.md).
     uint64_t alias;
     UT_hash_handle by_alias;
 };
@@ -112,8 +114,8 @@ struct amqp_model {
 void amqp_model_init(struct amqp_model *model, struct rt_bytes space, const char *name,
                      uint64_t secret);
 void amqp_model_fini(struct amqp_model *model);  // calls no watch
-// Calls the watches of the queues that the change affects. RT_ECORRUPT: the record cannot be read.
-// Then its former state stays in force, if it had one.
+// Applies a change and calls the watches of the affected queues. Fails with RT_ECORRUPT if the
+// record cannot be read; its former state, if any, then stays in force.
 rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_record *change);
 // Removes everything, and tells the watches AMQP_NEWS_VHOST_GONE.
 void amqp_model_clear(struct amqp_model *model);
@@ -123,7 +125,7 @@ struct amqp_exchange_item *amqp_model_exchange(const struct amqp_model *model,
 struct amqp_queue_item *amqp_model_queue(const struct amqp_model *model, struct rt_bytes name);
 // Returns the exchange or queue with this id or alias, or NULL.
 struct amqp_end *amqp_model_end(const struct amqp_model *model, uint64_t id);
-// Walks through the id and then the aliases of an end, from 0 to 0.
+// Iterates over the id and then the aliases of an end. Start with 0; returns 0 after the last.
 uint64_t amqp_end_next_id(const struct amqp_end *end, uint64_t after);
 // The rule by which an exchange with this type and these arguments routes.
 enum amqp_router_kind amqp_exchange_router_kind(struct rt_bytes type, struct rt_bytes arguments);

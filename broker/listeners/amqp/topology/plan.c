@@ -6,13 +6,14 @@
 #include "broker/listeners/amqp/topology/queue_records.h"
 #include "proto/amqp/tables.h"
 
-// A queue is deleted in one write with so many of its bindings. The sweep removes the others.
+// At most this many bindings are deleted in the same write as their queue. The sweep removes the
+// others.
 enum { BINDINGS_WITH_QUEUE_MAX = 16, ARENA_CHUNK_SIZE = 512 };
 
-// Room that a new record needs in the budget. Few records take more.
+// The free memory that a new record needs in the budget. Few records take more.
 enum { RECORD_BYTES = 4096 };
-// So much of each record does not count for AMQP_VHOST_BYTES_MAX, which would otherwise end
-// ordinary records long before AMQP_VHOST_RECORDS_MAX.
+// This many bytes of each record do not count towards AMQP_VHOST_BYTES_MAX. Ordinary records would
+// otherwise reach it long before AMQP_VHOST_RECORDS_MAX.
 enum { USUAL_RECORD_BYTES = 1024 };
 
 struct planner {
@@ -48,7 +49,8 @@ static struct broker_folder_edit *item_delete(struct amqp_plan *plan,
     return edit_add(plan, BROKER_FOLDER_DELETE, item->key, RT_BYTES_LITERAL(""));
 }
 
-// Versions cannot tell a record from a successor with its name, so edits name its marker, too.
+// Adds an edit of the id's marker, since versions cannot tell a record from a successor with the
+// same name.
 static void marker_edit(struct amqp_plan *plan, enum broker_folder_verb verb, uint64_t id) {
     if (id >= AMQP_BUILT_IN_IDS) edit_add(plan, verb, amqp_marker_key(id), RT_BYTES_LITERAL(""));
 }
@@ -143,7 +145,8 @@ static enum proto_amqp_code exchange_delete(const struct planner *self) {
     return PROTO_AMQP_OK;
 }
 
-// Other queues that are not durable are stored, since applications let them grow.
+// Whether the queue is kept only in memory. The remaining non-durable queues are stored, since
+// applications let them grow.
 static bool lives_in_memory(const struct amqp_change_request *request) {
     struct amqp_queue_terms terms =
         amqp_queue_terms_of(request->arguments, (struct amqp_queue_policies){0});
@@ -181,7 +184,8 @@ static enum proto_amqp_code typed_queue_declare(const struct planner *self) {
     return record_create(self, &record, true);
 }
 
-// An existing classic queue keeps its type, so that a new default locks no client out.
+// Whether the vhost's default queue type applies. An existing classic queue keeps its type, so that
+// a new default locks no client out.
 static bool takes_default_type(const struct planner *self) {
     const struct amqp_change_request *request = self->request;
     struct proto_amqp_value type;
@@ -240,7 +244,8 @@ static enum proto_amqp_code queue_delete(const struct planner *self) {
         if (self->plan->count == BINDINGS_WITH_QUEUE_MAX) break;
         const struct amqp_binding_item *binding =
             rt_container_of(node, struct amqp_binding_item, incoming);
-        // An orphan is left to the sweep, whose writes would make this one fail again and again.
+        // An orphaned binding is left to the sweep, whose writes would make this write fail
+        // repeatedly.
         if (binding->rule) item_delete(self->plan, &binding->item);
     }
     self->plan->deletes_candidate = is_candidate(current->end);
@@ -286,7 +291,8 @@ static enum proto_amqp_code binding_create(const struct planner *self) {
     if (access_check(self, to)) return error->code;
     const struct amqp_record record = binding_record(self, source->end, to);
     if (item_of(self, &record)) return PROTO_AMQP_OK;
-    // A binding of another broker's queue must outlast the metadata session of this broker.
+    // Ephemeral only for this broker's queue: a binding of another broker's queue must outlast this
+    // broker's metadata session.
     bool is_ephemeral = to->queue && rt_bytes_equal(to->queue->queue.broker, self->intent->broker);
     if (record_create(self, &record, is_ephemeral)) return error->code;
     marker_edit(self->plan, BROKER_FOLDER_CHECK, record.source_id);

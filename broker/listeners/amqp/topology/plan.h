@@ -1,4 +1,4 @@
-// From a request and a model to a refusal, or to the edits of records that carry it out. Pure. The
+// Turns a request and a model into a refusal, or into the record edits that carry it out. Pure. The
 // edits fail together if the model was out of date in a way that matters.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_PLAN_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_PLAN_H
@@ -29,7 +29,7 @@ struct rt_bytes amqp_intent_name(const struct amqp_intent *intent);
 struct amqp_stripped_names {
     struct amqp_name name, source;
 };
-// Makes the checks that no state of a vhost could change, and strips the names of the request.
+// Makes the checks that do not depend on the vhost's state, and strips the names of the request.
 enum proto_amqp_code amqp_request_prepare(struct amqp_change_request *request,
                                           struct amqp_stripped_names *room, const char *vhost_name,
                                           struct proto_amqp_error *error);
@@ -42,7 +42,8 @@ struct amqp_plan {
     bool deletes_candidate;  // a queue that x-consistent-hash or x-local-random may choose
     struct rt_arena arena;
 };
-// The request was prepared. Without an error and without edits, there is nothing to do.
+// The request must have passed amqp_request_prepare. Success without edits means that there is
+// nothing to do.
 enum proto_amqp_code amqp_plan_make(struct amqp_plan *plan, const struct amqp_model *model,
                                     const struct amqp_intent *intent,
                                     struct proto_amqp_error *error);

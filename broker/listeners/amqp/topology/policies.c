@@ -1,5 +1,5 @@
-// Which policy applies to a queue or an exchange: of the matching ones that with the highest
-// priority, and then that with the first name. Operator policies are chosen separately.
+// Chooses the policy for a queue or an exchange: the matching one with the highest priority, and on
+// a tie the first by name. Operator policies are chosen separately.
 #include "broker/listeners/amqp/topology/model.h"
 #include "proto/amqp/tables.h"
 #include "runtime/text/comma_list.h"
@@ -22,8 +22,8 @@ static struct subject exchange_subject(const struct amqp_exchange_item *item) {
     return (struct subject){item->exchange.name, "exchanges", "exchanges", false, false};
 }
 
-// As in RabbitMQ, a policy with one of these keys is meant for queues. Its other limits must not
-// cut a stream.
+// Whether a policy may apply to streams. As in RabbitMQ, one with any of these keys is meant for
+// queues, so its other limits must not truncate a stream.
 static bool suits_streams(struct rt_bytes definition) {
     static const char keys[] =
         "expires,message-ttl,dead-letter-exchange,dead-letter-routing-key,dead-letter-strategy,"
@@ -60,7 +60,8 @@ static bool is_namesake(const struct amqp_policy_item *a, const struct amqp_poli
            rt_bytes_equal(a->policy.name, b->policy.name);
 }
 
-// `put` may be NULL. It takes the place of the model's policy with its name.
+// Returns the policy that applies to `subject`. If `put` is not NULL, it replaces the model's
+// policy of the same name.
 static const struct amqp_policy_item *policy_choose(const struct amqp_model *model,
                                                     struct subject subject,
                                                     const struct amqp_policy_item *put) {
@@ -118,7 +119,7 @@ void amqp_policies_govern_exchange(const struct amqp_model *model,
     alternate_derive(item);
 }
 
-// A watch may end any watch, so each leaves the list of the untold before it is called.
+// A callback may end any watch, so each watch is removed from `untold` before it is called.
 void amqp_queue_watches_tell(struct amqp_queue_item *item, enum amqp_queue_news news) {
     struct rt_list untold, *node;
     rt_list_init(&untold);

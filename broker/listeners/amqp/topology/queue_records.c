@@ -6,7 +6,7 @@
 #include "broker/service/documents/folder.h"
 #include "proto/amqp/tables.h"
 
-// The bindings of a tombstone return in one transaction of the metadata service.
+// A tombstone's bindings are restored in one transaction of the metadata service.
 enum { BINDINGS_MAX = 1000, BINDINGS_BYTES_MAX = 64 << 10 };
 
 // Returns an empty name if no queue has this topic.

@@ -28,7 +28,7 @@ enum { AMQP_BUILT_IN_IDS = 256 };  // Smaller ids belong to exchanges that have 
 
 // An alias is a binding from the default exchange. Its key is the id in 16 hexadecimal digits.
 enum { AMQP_DEFAULT_EXCHANGE_ID = 1, AMQP_ID_DIGITS = 16 };
-// Reads such digits from the start of `text`. Returns 0 if it has none.
+// Parses an id in this form from the start of `text`. Returns 0 if there is none.
 uint64_t amqp_id_parse(struct rt_bytes text);
 
 // Members that a kind does not have are zero.
@@ -49,7 +49,8 @@ struct amqp_record {
 };
 
 void amqp_record_encode(const struct amqp_record *record, struct rt_buf *out);
-// The record borrows from `data`. RT_ECORRUPT: the bytes are invalid, or of a later version.
+// The record borrows from `data`. Fails with RT_ECORRUPT if the bytes are invalid or of a later
+// version.
 rt_err amqp_record_decode(struct rt_bytes data, struct amqp_record *record);
 
 enum { AMQP_KEY_SIZE = 28 };

@@ -8,7 +8,7 @@
 
 #define DELAY_MS_MAX UINT32_MAX
 
-// A message may take about 5 ms, and more in a large vhost, whose bindings it may all match.
+// Routing one message may take about 5 ms, and more in a large vhost, where all bindings may match.
 enum { STEPS_MAX = 250000, STEPS_PER_RECORD = 4, HEADER_BYTES_PER_STEP = 16 };
 enum { SLOW_STEPS = 2500 };
 enum { LETTER_NS_PER_STEP = 100, LETTER_CREDIT_NS = 2000000 };

@@ -1,4 +1,4 @@
-// From a message to its queues, by this loop's copy of the vhost.
+// Routes a message to its queues, using this loop's copy of the vhost.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_ROUTE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_ROUTE_H
 
@@ -15,8 +15,8 @@ struct amqp_route {
     const struct amqp_exchange *exchange;     // NULL: it is missing
     const struct amqp_route_target *targets;  // each queue once
     size_t count;
-    // No queue was found, an alternate exchange was used, or a key names a missing queue. Unless
-    // the caller has synced since the message arrived, it does so and routes again.
+    // Set if no queue was found, an alternate exchange was used, or a key names a missing queue.
+    // The caller then syncs and routes again, unless it has synced since the message arrived.
     bool needs_sync;
     // An exchange has chosen one of its destinations. Without that one it would choose another.
     bool has_choice;
@@ -28,9 +28,9 @@ struct amqp_route {
 
 // Uses the message's exchange, its keys with CC and BCC, and its headers.
 struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message);
-// The same for a dead letter, whose time no connection pays for. The dead letters of a vhost get
-// about a fifth of a loop for their matching. For the same `identity`, unless it is 0,
-// x-local-random chooses the same queue, which therefore recognises a repeat.
+// Like amqp_route_message, for a dead letter, whose time is charged to no connection. Routing a
+// vhost's dead letters may take about a fifth of a loop's time. For the same nonzero `identity`,
+// x-local-random chooses the same queue, which can then recognise a repeat.
 struct amqp_route amqp_route_dead_letter(struct amqp_vhost *vhost,
                                          const struct amqp_message *message, uint64_t identity);
 // For the publish of a client: sets 404 for a missing exchange, 403 for an internal one, and 406

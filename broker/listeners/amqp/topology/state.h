@@ -1,4 +1,5 @@
-// What every loop has of this folder: its vhosts, and the jobs that it sends to their keepers.
+// The per-loop state of this folder: the loop's vhosts, and the jobs that it sends to their
+// keepers.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_STATE_H
 
@@ -16,7 +17,8 @@ struct amqp_topology {
     amqp_discard_fn *discard;
     struct amqp_walk *walk;  // on the first loop, like the next
     struct broker_gap_source gaps;
-    // Vhosts that have not ended, jobs, keepers and the walk. Other loops may post to these.
+    // Counts the vhosts that have not ended, jobs, keepers and the walk. Other loops may post to
+    // these.
     size_t refs;
     bool is_stopping;
     struct rt_task *stopped;
@@ -95,7 +97,7 @@ void amqp_vhost_end(struct amqp_vhost *vhost, rt_err reason);
 void amqp_vhost_free(struct amqp_vhost *vhost);
 void amqp_syncs_complete(struct rt_list *syncs, rt_err err);
 
-// Equal for the requests about one exchange, queue, binding or policy.
+// Returns a hash that is equal for all requests about one exchange, queue, binding or policy.
 uint64_t amqp_intent_subject(const struct amqp_intent *intent, const struct amqp_server *server);
 // Whether the request declares a queue that only its sender knows or may use.
 bool amqp_intent_is_private(const struct amqp_intent *intent);

@@ -38,7 +38,7 @@ static void settled_items_add(struct amqp_sweep *sweep, const struct rt_list *it
     }
 }
 
-// Exchanges have writes of their own, since clients wait for them.
+// Unused exchanges are deleted in separate writes, since clients wait for them.
 static void sweep_plan(struct amqp_keeper *keeper) {
     const struct amqp_model *model = &keeper->vhost->model;
     struct amqp_sweep *sweep = &keeper->sweep;
@@ -51,7 +51,8 @@ static void sweep_plan(struct amqp_keeper *keeper) {
     settled_items_add(sweep, &model->discarded);
 }
 
-// A record that cannot be read may be the missing end of a binding, or the binding of an exchange.
+// Nothing is swept while a record is unreadable: it may be the missing end of a binding, or the
+// binding of an exchange.
 static bool has_work(const struct amqp_model *model) {
     return rt_list_is_empty(&model->unreadable) &&
            !(rt_list_is_empty(&model->unused) && rt_list_is_empty(&model->orphans) &&

@@ -10,7 +10,7 @@ static void on_join_refused(struct rt_task *task) {
     amqp_vhost_end(rt_container_of(task, struct amqp_vhost, join), RT_ECANCELED);
 }
 
-// Runs on the first loop, for the vhost of another one.
+// Runs on the first loop, for another loop's vhost.
 static void keeper_join(struct rt_task *task) {
     struct amqp_vhost *vhost = rt_container_of(task, struct amqp_vhost, join);
     struct amqp_server *first = vhost->server->all;
@@ -73,7 +73,7 @@ static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
     amqp_vhost_sync_start(&request->sync, hold->vhost);
 }
 
-// A vhost that is opened later begins with a sync.
+// Replies at once if the vhost is not open here, since opening it later begins with a sync.
 static void on_request(struct broker_remote_request *remote) {
     struct amqp_server *server = remote->context;
     if (server->is_stopping || !amqp_vhost_find(server, remote->bytes))

@@ -6,7 +6,7 @@
 #include "broker/listeners/amqp/core/server.h"
 
 void amqp_topology_open(struct amqp_server *server);
-// Changes, syncs and opens fail from now on. Holds may be closed until the topology is.
+// Changes, syncs and opens fail from now on. Holds may still be closed until amqp_topology_close.
 void amqp_topology_stop(struct amqp_server *server, struct rt_task *stopped);
 void amqp_topology_close(struct amqp_server *server, struct rt_task *closed);
 
@@ -15,8 +15,8 @@ void amqp_topology_close(struct amqp_server *server, struct rt_task *closed);
 struct amqp_discard {
     struct amqp_queue_address address;
     struct rt_bytes topic, pulsar_topic;  // full names, as in the queue's definition
-    // Called once, in a later turn, also if the broker stops. RT_OK: no topic has the id any more.
-    // After an error the discard is repeated later.
+    // Called once, in a later turn, even if the broker stops. RT_OK means that no topic has the id
+    // any more. After an error the discard is repeated later.
     void (*done)(struct amqp_discard *discard, rt_err err);
 };
 // Runs on the topic's loop. Deletes the topic if it exists and has this id, and creates none.

@@ -1,5 +1,5 @@
-// The kind of definitions by which the records of a vhost travel between clusters, and the report
-// of the queues that do not. An operation opens and syncs the vhost if the worker has none.
+// The definition kind that replicates a vhost's records between clusters, and the report of queues
+// that are not replicated. An operation opens and syncs the vhost if the worker has none.
 #include "broker/listeners/amqp/topology/arrivals.h"
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/listeners/amqp/topology/limits.h"
@@ -65,7 +65,7 @@ static void list_run(struct worker *self) {
         amqp_held_key_visit(self->outer, rt_container_of(node, struct amqp_item, link), key_list);
     for (const struct amqp_item *item = self->hold.vhost->model.items; item; item = item->hh.next) {
         const struct amqp_binding_item *binding = (const void *)item;
-        // The ends of a binding list it, unless both are built in.
+        // A binding's keys are listed with its exchange or queue, unless both ends are built in.
         if (item->kind != AMQP_RECORD_BINDING || binding->destination->id < AMQP_BUILT_IN_IDS)
             amqp_definition_keys_visit(item, false, key_list, self->outer);
     }
@@ -160,7 +160,7 @@ static void vhost_close(struct worker *self) {
     self->is_synced = false;
 }
 
-// RT_ENOTFOUND would not be reported.
+// Fails with RT_EUNREACHABLE, since RT_ENOTFOUND would not be reported.
 static void vhost_fail(struct worker *self) {
     vhost_close(self);
     worker_resume(self);
@@ -269,7 +269,7 @@ static bool is_translated(const char *key) {
     return has_prefix(key, "twin/") || has_prefix(key, "vhost/");
 }
 
-// A merged queue needs its twins to return with all its ids.
+// Twin keys count too: a merged queue needs them to be restored with all its ids.
 static bool has_messages(const char *key) {
     return has_prefix(key, "queue/") || has_prefix(key, "twin/");
 }

@@ -15,13 +15,13 @@ struct amqp_vhost;
 
 // OPENING
 
-// Keeps a vhost open. Zeroed at first but for its callbacks.
+// Keeps a vhost open. Set the callbacks and zero the rest before use.
 struct amqp_vhost_hold {
-    // RT_ENOTFOUND: the namespace does not exist. Other errors: that is not known. After an error
-    // the hold has ended.
+    // `err` is RT_ENOTFOUND if the namespace does not exist; other errors mean that this is
+    // unknown. After an error the hold has ended.
     void (*opened)(struct amqp_vhost_hold *hold, rt_err err);
-    // The namespace is being deleted. The vhost is empty from now on, and stays valid until the
-    // hold is closed. May be NULL.
+    // Called when the namespace is being deleted. The vhost is empty from then on, and stays valid
+    // until the hold is closed. May be NULL.
     void (*gone)(struct amqp_vhost_hold *hold);
     struct amqp_vhost *vhost;  // may be used from `opened` on
     struct rt_list link;       // private
@@ -38,21 +38,23 @@ const char *amqp_vhost_queue_type(const struct amqp_vhost *vhost);    // its def
 struct rt_bytes amqp_vhost_metadata(const struct amqp_vhost *vhost);  // with description and tags
 bool amqp_vhost_is_local(
     const struct amqp_vhost *vhost);  // known to share nothing with other clusters
-// Walks through the vhosts of a loop, from NULL to NULL. The first loop has all that have records.
+// Iterates over the vhosts of a loop. Start with NULL; returns NULL after the last. The first loop
+// has all vhosts that have records.
 struct amqp_vhost *amqp_vhost_next(const struct amqp_server *server,
                                    const struct amqp_vhost *after);
 
 // SYNCING. All syncs that wait together share one request. They complete in their order.
 
 struct amqp_vhost_sync {
-    // Without an error the copy has every change that any broker had answered before the start.
+    // On success, this loop's copy has every change that any broker had confirmed before the sync
+    // began.
     void (*done)(struct amqp_vhost_sync *sync, rt_err err);
     struct rt_list link;  // private; zeroed at first
 };
 void amqp_vhost_sync_start(struct amqp_vhost_sync *sync, struct amqp_vhost *vhost);
 void amqp_vhost_sync_abandon(struct amqp_vhost_sync *sync);  // harmless if it is not under way
 
-// LOOKING UP AND LISTING. Each `_next` walks from NULL to NULL.
+// LOOKING UP AND LISTING. Each `_next` starts with NULL and returns NULL after the last item.
 
 struct amqp_exchange {
     struct rt_bytes name, type, arguments;
@@ -129,7 +131,7 @@ struct amqp_queue_watch {
                  const struct amqp_queue_definition *queue);
     struct rt_list link;  // private; zeroed at first
 };
-// The caller holds the vhost until the watch has ended. So long `queue` stays valid, too.
+// The caller holds the vhost until the watch has ended. `queue` stays valid until then, too.
 void amqp_queue_watch_start(struct amqp_queue_watch *watch,
                             const struct amqp_queue_definition *queue);
 void amqp_queue_watch_end(struct amqp_queue_watch *watch);  // harmless if it has ended

@@ -1,9 +1,9 @@
-// The work that no client asks for. Every broker opens all vhosts that have records, and walks
-// through them in rounds. A round looks up the topics of queues with timers and of tombstones,
-// which gives their bundles an owner. Each broker then visits what it owns, on the loop of the
-// topic: it starts the queue, or discards the topic. So the walk needs no leader. Other stored
-// queues are visited less often, and started if they have messages: so they have metrics after a
-// restart or a move.
+// Background work that no client asks for. Every broker opens all vhosts that have records, and
+// walks through them in rounds. A round looks up the topics of tombstones and of queues with
+// timers, which gives their bundles an owner. Each broker then visits what it owns, on the topic's
+// loop, to start the queue or discard the topic, so no leader is needed. Other stored queues are
+// visited less often and started if they have messages, so that they have metrics after a restart
+// or a move.
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/service/backlogs/probe.h"
 #include "broker/service/survey.h"

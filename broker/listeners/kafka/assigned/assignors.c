@@ -6,7 +6,7 @@
 #include "runtime/heap.h"
 #include "runtime/mem.h"
 
-// Only long chains of different subscriptions need more. They stay a little uneven.
+// Only long chains of different subscriptions need more passes. They stay slightly unbalanced.
 enum { PASSES_MAX = 32 };
 
 struct balance {
@@ -61,7 +61,8 @@ static void unowned_assign(struct balance *self, const struct kafka_assignor_top
     }
 }
 
-// Takes only from members with more than `kept` partitions. Returns whether one has moved.
+// Moves partitions to less loaded members, but only from members with more than `kept`. Returns
+// whether any has moved.
 static bool surplus_move(struct balance *self, const struct kafka_assignor_topic *topic,
                          uint64_t kept) {
     bool has_moved = false;

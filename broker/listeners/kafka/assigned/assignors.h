@@ -9,7 +9,7 @@
 
 struct kafka_assignor_topic {
     uint32_t *subscribers;  // ascending; at least one
-    // For each partition: one of the subscribers, or before an assignment KAFKA_NO_MEMBER.
+    // The owner of each partition: a subscriber, or KAFKA_NO_MEMBER before an assignment.
     uint32_t *owners;
     uint32_t subscriber_count, partition_count;
 };
@@ -23,8 +23,8 @@ void kafka_assign_uniform(const struct kafka_assignor_topic *topics, size_t topi
 struct kafka_partition_range {
     uint32_t first, end;
 };
-// Both return the partitions of the subscriber with this rank among those of a topic. With the
-// first, topics of equal size have the same owners. With the second every subscriber has a
+// Both return the partitions of the topic's subscriber with this rank. With kafka_assign_range,
+// topics of equal size have the same owners. With kafka_assign_shared every subscriber gets a
 // partition, and neighbors may share one.
 struct kafka_partition_range kafka_assign_range(uint32_t rank, uint32_t subscribers,
                                                 uint32_t partitions);

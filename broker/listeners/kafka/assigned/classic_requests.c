@@ -74,7 +74,8 @@ static bool protocol_is_supported(const struct kafka_member_state *state, struct
     return !kafka_member_is_classic(state);
 }
 
-// The classic members need a protocol in common for the time when they are alone again.
+// Whether the joining member shares a protocol with the classic members. They need one once the
+// group is classic again.
 static bool shares_protocol(const struct kafka_roster *roster,
                             const struct proto_kafka_join_group_request *body) {
     for (size_t i = 0; i < body->protocols_count; i++) {

@@ -8,7 +8,7 @@
 
 #define HANDLER "kafka.configured-groups"
 
-// AT THE COORDINATOR. The question's bytes are the namespace.
+// AT THE COORDINATOR. The request's bytes are the namespace.
 
 static void question_serve(struct broker_remote_request *request) {
     const struct coord_group_space *space = coord_machine_space(request->state, request->bytes);
@@ -30,8 +30,9 @@ void kafka_configured_groups_serve(struct kafka_server *server) {
     broker_remote_handler_add(server->service, &handler);
 }
 
-// AT THE CONNECTION. Only a key leads to a coordinator on another broker. So the keys 0, 1, 2 and
-// so on are placed, which asks no broker, until each coordinator has had one.
+// AT THE CONNECTION. A coordinator on another broker can be reached only by a key. So the keys 0,
+// 1, 2 and so on are mapped to coordinators, which asks no broker, until each coordinator has had
+// one.
 
 struct search {
     struct kafka_request *request;

@@ -1,5 +1,4 @@
-// The configs of groups: their names, defaults and permitted values. Each has a number as its
-// value.
+// The configs of groups: their names, defaults and permitted values. All values are numbers.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_CONFIG_VALUES_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_CONFIG_VALUES_H
 
@@ -21,14 +20,14 @@ enum kafka_group_setting {
 };
 enum { KAFKA_SHARE_START_LATEST = -1, KAFKA_SHARE_START_EARLIEST = -2 };
 
-// The leader of a partition lends no record by configs that it has had for longer than this. So a
-// change is confirmed only after this time and a margin.
+// A partition's leader hands out no record under configs that it has cached for longer than this.
+// So a change is confirmed only after this time plus a margin.
 enum { KAFKA_SHARE_CONFIGS_LIFE_MS = 2000, KAFKA_SHARE_CONFIGS_MARGIN_MS = 250 };
 
 // Returns KAFKA_GROUP_SETTINGS for an unknown name.
 enum kafka_group_setting kafka_group_setting_find(struct rt_bytes name);
 const char *kafka_group_setting_name(enum kafka_group_setting setting);
-// RT_EINVAL: `why` says which values are permitted.
+// Fails with RT_EINVAL for an invalid value; `why` then says which values are permitted.
 rt_err kafka_group_setting_parse(enum kafka_group_setting setting, struct rt_bytes text,
                                  int64_t *value, struct rt_why *why);
 // An empty `text` stands for the default in these two.

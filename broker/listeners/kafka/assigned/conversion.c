@@ -42,11 +42,12 @@ static const struct proto_kafka_consumer_protocol_assignment *assignment_decode(
     return versioned_decode(&proto_kafka_consumer_protocol_assignment_table, bytes, arena);
 }
 
-// Sets `id`, or leaves it NULL for a topic that does not matter. False: the topic is not known.
+// Sets `id`, or leaves it NULL for a topic that does not matter. Returns false if the topic is not
+// known.
 typedef bool id_find_fn(const void *source, struct rt_bytes name,
                         const struct proto_kafka_uuid **id);
 
-// `items` NULL: a topic is not known.
+// The result's `items` is NULL if a topic is not known.
 static struct kafka_partition_set set_from_names(const struct proto_kafka_topic_partitions *topics,
                                                  size_t count, id_find_fn *find, const void *source,
                                                  struct rt_arena *arena) {
@@ -113,7 +114,8 @@ bool kafka_assignment_encode(const struct kafka_roster_member *member, struct rt
 
 // FROM THE CLASSIC PROTOCOL
 
-// librdkafka returns the data of a member's subscription in its assignment.
+// Whether this is a built-in assignor. Its assignment may still have user data: librdkafka copies
+// it from the member's subscription.
 static bool is_usual_assignor(struct rt_bytes name) {
     static const char *const names[] = {"range", "roundrobin", "sticky", "cooperative-sticky"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -129,7 +131,8 @@ struct convert {
     struct kafka_partition_set assigned, owned;
 };
 
-// No permissions are checked for these topics, so none may be of another namespace.
+// Whether all topics are in the group's namespace. They must be, since no permissions are checked
+// for them.
 static bool are_local(const struct proto_kafka_topic_partitions *topics, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (!kafka_member_may_name(topics[i].topic)) return false;
@@ -210,7 +213,7 @@ static bool found_id_find(const void *source, struct rt_bytes name,
     return topic->presence != KAFKA_TOPIC_UNDECIDED;
 }
 
-// Returns the assigned partitions of all members. `items` NULL: a topic is not known.
+// Returns the assigned partitions of all members. `items` is NULL if a topic is not known.
 static struct kafka_partition_set converts_resolve(struct convert *all, size_t count,
                                                    const struct found_topics *found,
                                                    struct rt_arena *arena) {
@@ -235,7 +238,7 @@ static struct kafka_partition_set converts_resolve(struct convert *all, size_t c
 }
 
 // Between the two rebalances of a cooperative assignor, a member still owns partitions that are
-// assigned to no one.
+// assigned to no one. They become `revoking`.
 static struct broker_record convert_record(const struct convert *convert, int32_t generation,
                                            struct kafka_partition_set all_assigned,
                                            struct rt_arena *arena) {

@@ -10,15 +10,17 @@
 #include "broker/listeners/kafka/topics/directory.h"
 #include "proto/kafka/groups.h"
 
-// Reads a classic member's metadata for a protocol, from which the result borrows. NULL: it is no
-// subscription, or has topics that a consumer group cannot have.
+// Decodes a classic member's protocol metadata, from which the result borrows. Returns NULL if it
+// is not a subscription, or has topics that a consumer group cannot have.
 const struct proto_kafka_consumer_protocol_subscription *kafka_subscription_decode(
     struct rt_bytes metadata, struct rt_arena *arena);
-// The partitions that it reports. `items` NULL: a topic is not known yet, so it may own any.
+// Returns the partitions that the subscription reports as owned. `items` is NULL if a topic is not
+// known yet, so the member may own any.
 struct kafka_partition_set kafka_subscription_owned(
     const struct proto_kafka_consumer_protocol_subscription *subscription,
     const struct kafka_roster *roster, struct rt_arena *arena);
-// Appends a classic member's partitions as its leader would have. False: a topic is not known yet.
+// Appends a classic member's partitions as a group leader would encode them. Returns false if a
+// topic is not known yet.
 bool kafka_assignment_encode(const struct kafka_roster_member *member, struct rt_buf *out);
 
 // FROM THE CLASSIC PROTOCOL, for a stable group
@@ -27,8 +29,8 @@ bool kafka_assignment_encode(const struct kafka_roster_member *member, struct rt
 // NULL.
 const char *kafka_upgrade_list_topics(const struct kafka_classic *classic,
                                       struct kafka_name_set *names, struct rt_arena *arena);
-// Returns the records of the consumer group. `topics` has an item for each of `names`. NULL: the
-// group cannot be converted, or has a topic that is not among them or is undecided.
+// Returns the records of the consumer group. `topics` has an item for each of `names`. Returns NULL
+// if the group cannot be converted, or has a topic that is undecided or not in `names`.
 struct broker_record *kafka_upgrade_records(const struct kafka_classic *classic,
                                             struct kafka_name_set names,
                                             const struct kafka_topic *topics, size_t *count,
@@ -38,8 +40,8 @@ struct broker_record *kafka_upgrade_records(const struct kafka_classic *classic,
 
 // Whether all members are classic, and have the group's epoch, which becomes their generation.
 bool kafka_downgrade_is_due(const struct kafka_roster *roster);
-// Appends the record of a classic group that begins with a rebalance. False: the members have no
-// protocol in common.
+// Appends the record of a classic group that begins with a rebalance. Returns false if the members
+// have no protocol in common.
 bool kafka_downgrade_encode(const struct kafka_roster *roster, struct rt_buf *out);
 
 #endif

@@ -150,7 +150,7 @@ static struct proto_kafka_share_group_describe_response_group share_group_conver
         group->members_count, group->authorized_operations};
 }
 
-// `verdicts` NULL: the client has not asked for its operations.
+// `verdicts` is NULL if the client has not asked for its authorized operations.
 static void description_answer(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     struct description *self = request->state;
     size_t count = self->names.items_count;

@@ -98,7 +98,8 @@ static void call_start(struct kafka_request *request) {
 
 // PATTERNS. They are matched here, where the member's permissions are known.
 
-// A member keeps the topics of a pattern that it has had before.
+// Called when the pattern cannot be matched now. An existing member keeps the topics matched
+// before; a joining one has to retry.
 static void pattern_give_up(struct kafka_request *request) {
     const struct heartbeat *self = request->state;
     if (self->call.beat.epoch != KAFKA_EPOCH_JOINS) return call_start(request);

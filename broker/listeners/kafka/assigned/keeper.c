@@ -15,7 +15,8 @@ enum {
     // A pause after each plan lets the changes of a large group share the next one.
     PLAN_INTERVAL_NS_PER_ITEM = 10000,
     PLAN_INTERVAL_MAX_MS = 5000,
-    // The members of a larger group match their patterns less often than they send heartbeats.
+    // In a group with more members than this, they match their patterns less often than they send
+    // heartbeats.
     MATCHES_PER_INTERVAL = 16,
     WITHHELD_INTERVALS_MAX = 2,
     REMOVALS_MAX = 1000  // in one append
@@ -50,7 +51,8 @@ static bool pattern_is_shared(const struct kafka_roster *roster,
     return false;
 }
 
-// Once there is a plan, a topic that is not known is in no member's target.
+// Keeps the member's newly matched topics out of plans for now. Once there is a plan, an unknown
+// topic is in no member's target.
 static void new_topics_withhold(struct kafka_keeper *self,
                                 const struct kafka_roster_member *member) {
     const struct kafka_roster *roster = &self->roster;
@@ -96,7 +98,7 @@ static void beat_answer(struct kafka_keeper *self, struct kafka_beat_call *beat,
     kafka_group_call_end(beat->call);
 }
 
-// The records of the heartbeat are applied.
+// Ends a heartbeat whose records have been applied.
 static void beat_conclude(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
     if (member) member->heard_ns = now_ns(self);
@@ -127,7 +129,8 @@ static bool pattern_is_due(const struct kafka_keeper *self, const struct kafka_b
     return now_ns(self) >= member->matched_ns + skipped * interval_ns + interval_ns / 2;
 }
 
-// A topic's name may take two bytes in the record, and takes far more in memory.
+// Estimates how much memory a heartbeat adds. A topic's name may take two bytes in the record, but
+// far more in memory.
 static size_t member_growth(const struct kafka_roster_member *member, const struct kafka_beat *beat,
                             size_t record_size) {
     size_t former_size = member ? member->value.size : 0,
@@ -166,7 +169,7 @@ static void beat_run(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     self->writer = beat;
 }
 
-// TIME-OUTS. A new coordinator gives each member its whole time again.
+// TIME-OUTS. A new coordinator restarts each member's timeouts.
 
 static bool member_is_late(struct kafka_roster_member *member, uint64_t now, int64_t session_ms) {
     if (!member->heard_ns) member->heard_ns = now;
@@ -239,7 +242,8 @@ static void topics_look_up_if_due(struct kafka_keeper *self) {
     kafka_lookup_start(kafka_server_of(self->group), &self->lookup);
 }
 
-// A plan without a topic that is not known would take its partitions from their members.
+// No plan is made while a topic is unknown: it would take that topic's partitions from their
+// members.
 static bool wants_plan(const struct kafka_keeper *self) {
     return self->roster.needs_plan && !self->roster.unknown_topics;
 }

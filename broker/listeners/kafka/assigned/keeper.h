@@ -13,8 +13,8 @@
 struct kafka_beat_call {
     struct kafka_beat beat;
     bool has_tried_pattern;
-    // Both may be NULL. The first completes `beat` before each decision, and returns an error or 0.
-    // The second takes the results before the call ends.
+    // Both may be NULL. `prepare` fills in `beat` before each decision, and returns an error or 0.
+    // `answer` takes the results before the call ends.
     int16_t (*prepare)(struct kafka_beat_call *beat, struct kafka_group_call *call);
     void (*answer)(struct kafka_beat_call *beat, struct kafka_group_call *call);
 
@@ -45,7 +45,7 @@ struct kafka_keeper {
     bool is_writing, is_converting, is_looking, has_lookup_failed;
 };
 
-// Ends `call` now or later. The group's state is a keeper.
+// Handles a heartbeat, and ends `call` now or later. The group's state is a struct kafka_keeper.
 void kafka_keeper_take_beat(struct kafka_group_call *call, struct kafka_beat_call *beat);
 void kafka_keeper_withdraw(struct kafka_group_call *call);  // forgets the call's heartbeat
 // Stores records that remove members, then ends the call. Only within the call's `run`.

@@ -18,14 +18,15 @@ static void *group_open(struct coord_group *group) {
     return kafka_keeper_new(group, false);
 }
 
-// A commit may cross the heartbeat that raises the epoch. That is harmless unless the member has
-// given up a partition in between.
+// A commit may race with the heartbeat that raises the epoch. That is harmless unless the member
+// has given up a partition in between.
 static int16_t member_check(struct coord_group *group, const struct kafka_member_claim *claim) {
     const struct kafka_roster *roster = roster_of(group);
     bool commits = claim->use == KAFKA_OFFSETS_COMMIT;
     if (claim->epoch < 0 && (!roster->members || (!commits && !claim->member_id.size))) return 0;
     const struct kafka_roster_member *member = kafka_roster_member(roster, claim->member_id);
-    // A classic member that is unknown joins again, and would take the instance id back.
+    // Fences the member: on UNKNOWN_MEMBER_ID a classic one would rejoin and take the instance id
+    // back.
     if (!member && kafka_roster_instance(roster, claim->instance_id))
         return PROTO_KAFKA_FENCED_INSTANCE_ID;
     if (!member) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
@@ -61,7 +62,7 @@ static void group_list_assigned(const struct coord_group *group, coord_assigned_
     rt_arena_fini(&arena);
 }
 
-// `member` NULL: it has gone.
+// `member` is NULL if the member has left.
 static void member_show(struct kafka_shown_key key, const struct kafka_roster_member *member,
                         struct kafka_offsets_log *log) {
     struct rt_arena arena = {0};

@@ -18,7 +18,7 @@ struct planned_topic {
     struct kafka_roster_topic *topic;
 };
 
-// The orders do not depend on that of the records.
+// The order of members and topics does not depend on the order of the records.
 struct planning {
     struct kafka_roster *roster;
     struct rt_arena arena;
@@ -29,7 +29,7 @@ struct planning {
     size_t topic_count;
 };
 
-// A static member that returns has a new id.
+// Prefers the instance id, since a static member that returns has a new member id.
 static struct rt_bytes lasting_name(const struct kafka_roster_member *member) {
     return member->has_instance ? member->state.instance_id : member->id;
 }
@@ -139,7 +139,7 @@ static void topic_distribute(struct planning *self, size_t topic) {
     }
 }
 
-// The first round counts, and the second fills.
+// The first pass counts each member's partitions, and the second fills them in.
 static void targets_build(struct planning *self) {
     for (size_t t = 0; t < self->topic_count; t++) topic_distribute(self, t);
     rt_arena_clear(&self->roster->targets);

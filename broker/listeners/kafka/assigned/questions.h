@@ -11,7 +11,7 @@
 
 enum { KAFKA_QUESTION_TIMEOUT_MS = 15000 };
 
-// Owned by the caller. What it points to is borrowed until `done`.
+// A request to a coordinator, owned by the caller. What it points to is borrowed until `done`.
 struct kafka_question {
     struct kafka_server *server;
     struct broker_retried_call call;  // the caller sets `retry_ms`, the handler and its key
@@ -21,7 +21,7 @@ struct kafka_question {
     void (*done)(struct kafka_question *question, const struct broker_refusal *refusal,
                  const void *answer);
 };
-// `table` NULL: the call has no bytes.
+// If `table` is NULL, the call has no payload.
 void kafka_question_ask(struct kafka_question *question, const struct proto_kafka_table *table,
                         const void *value);
 
@@ -31,7 +31,7 @@ struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, con
 const void *kafka_question_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
                                   struct rt_arena *arena, const struct broker_refusal **refusal);
 
-// For handlers. The first returns NULL after refusing a malformed request.
+// For handlers. kafka_question_read returns NULL after refusing a malformed request.
 const void *kafka_question_read(struct broker_remote_request *request,
                                 const struct proto_kafka_table *table, struct rt_arena *arena);
 void kafka_question_answer(struct broker_remote_request *request,

@@ -135,7 +135,8 @@ struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
     bool is_alike = member && kafka_member_subscribes_alike(&state, &member->state);
     bool has_plan = is_alike && member->target.items && kafka_plan_is_stored(roster);
     if (has_plan) state_reconcile(roster, member, beat, &state, arena);
-    // A client says only once that it has given partitions up.
+    // A client reports only once that it has given partitions up, so such a heartbeat waits for the
+    // plan.
     bool reports = state.revoking.items_count && beat->owned.items;
     outcome.awaits_plan = !has_plan && (!is_alike || reports || state.epoch == KAFKA_EPOCH_JOINS);
     outcome.tells_assignment = !member || may_have_missed_answer(roster, beat) ||

@@ -5,7 +5,7 @@
 
 #include "broker/listeners/kafka/assigned/roster.h"
 
-// Null, and a timeout of -1, mean "as before".
+// A null field, or a timeout of -1, means "unchanged".
 struct kafka_beat {
     struct rt_bytes member_id, instance_id, rack_id, client_id, client_host, assignor, pattern;
     int32_t epoch, rebalance_timeout_ms;
@@ -28,8 +28,8 @@ struct kafka_beat_outcome {
 
 struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
                                             const struct kafka_beat *beat, struct rt_arena *arena);
-// Whether a classic member has to join again: for another epoch, to give partitions up, or because
-// all that it waits for are free.
+// Whether a classic member has to rejoin: for a new epoch, to give partitions up, or because all
+// partitions that it waits for are free.
 bool kafka_member_has_step(const struct kafka_roster *roster,
                            const struct kafka_roster_member *member, struct rt_arena *arena);
 

@@ -261,7 +261,7 @@ static void member_remove(struct kafka_roster *roster, struct kafka_roster_membe
 
 // APPLYING
 
-// The former state is released last, so that what is known of its topics stays.
+// The former state is released last, so that the cached facts about its topics are kept.
 static rt_err member_apply(struct kafka_roster *roster, struct rt_bytes id, struct rt_bytes value) {
     struct rt_arena arena = {.chunk_size = MEMBER_CHUNK_SIZE};
     value = rt_arena_copy(&arena, value);

@@ -79,7 +79,7 @@ struct kafka_roster_member {
     size_t topic_count;
     struct kafka_partition_set target;  // `items` NULL: no plan has included the member
     bool is_settled, has_instance;
-    // The coordinator's times, which are 0 at first.
+    // Timestamps that the coordinator keeps; initially 0.
     uint64_t heard_ns, revoking_since_ns, matched_ns;
     uint64_t rejoin_since_ns;  // a classic member has been told to join again
 };
@@ -100,7 +100,7 @@ struct kafka_roster {
 };
 
 void kafka_roster_fini(struct kafka_roster *roster);
-// RT_ECORRUPT: the record is not understood, and nothing has changed.
+// Fails with RT_ECORRUPT, and changes nothing, if the record is not understood.
 rt_err kafka_roster_apply(struct kafka_roster *roster, const struct broker_record *record);
 // Notes what the directory says of a topic, if the group still has it.
 void kafka_roster_learn_topic(struct kafka_roster *roster, struct rt_bytes name,
@@ -128,7 +128,7 @@ enum { KAFKA_ROSTER_KEY_EPOCH = 'e', KAFKA_ROSTER_KEY_MEMBER = 'm', KAFKA_ROSTER
 
 struct broker_record kafka_roster_epoch_record(struct kafka_roster_epoch epoch,
                                                struct rt_arena *arena);
-// `state` NULL: the record removes the member.
+// If `state` is NULL, the record removes the member.
 struct broker_record kafka_roster_member_record(struct rt_bytes id,
                                                 const struct kafka_member_state *state,
                                                 struct rt_arena *arena);

@@ -8,11 +8,13 @@
 #include "broker/listeners/kafka/core/sets.h"
 #include "broker/listeners/kafka/topics/directory.h"
 
-// A name that no topic can have needs only the permission for the group.
+// Returns the access to a group's topic. An invalid topic name needs only the permission for the
+// group.
 struct broker_access kafka_group_topic_access(struct kafka_request *request, struct rt_bytes group,
                                               struct rt_bytes topic,
                                               enum broker_operation operation);
-// What a request does with the topics of a group. A topic that it does not name is filtered out.
+// What a request does with the topics of a group. Topics that it does not name use
+// KAFKA_TOPICS_FILTERED.
 enum kafka_topic_use { KAFKA_TOPICS_READ, KAFKA_TOPICS_DESCRIBED, KAFKA_TOPICS_FILTERED };
 // As kafka_request_check_access(), with a verdict for each name.
 void kafka_group_topics_check(struct kafka_request *request, struct rt_bytes group,
@@ -33,7 +35,7 @@ struct kafka_topic_match {
     size_t next;
     bool is_within_name;
 };
-// RT_EINVAL: the pattern is invalid, and `done` is not called.
+// Fails with RT_EINVAL if the pattern is invalid; `done` is not called then.
 rt_err kafka_topic_match_start(struct kafka_topic_match *match, struct rt_bytes pattern,
                                struct rt_why *why);
 

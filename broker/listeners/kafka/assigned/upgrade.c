@@ -61,7 +61,7 @@ static int16_t topics_list(struct kafka_upgrade *self, const struct kafka_classi
     return kafka_request_grow(request, self->names.items_count * sizeof(struct kafka_topic));
 }
 
-// During a rebalance it is not known who owns what, so the member has to try again after it.
+// During a rebalance the owners of partitions are unknown, so the member has to retry afterwards.
 void kafka_upgrade_run(struct kafka_upgrade *upgrade, struct kafka_group_call *call) {
     const struct kafka_classic *classic = kafka_classic_of(call->group);
     upgrade->call = call;

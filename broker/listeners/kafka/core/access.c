@@ -35,7 +35,7 @@ struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
                                RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME), operation);
 }
 
-// Kafka's operations for each resource. Describe fills the rows up.
+// Kafka's operations for each resource. Short rows are padded with Describe.
 enum { OPERATIONS = 8 };
 static const uint8_t operations_of[BROKER_ON_CLUSTER + 1][OPERATIONS] = {
     [BROKER_ON_TOPIC] = {BROKER_OP_READ, BROKER_OP_WRITE, BROKER_OP_CREATE, BROKER_OP_DELETE,
@@ -65,7 +65,8 @@ int32_t kafka_authorized_operations(enum broker_resource resource,
 struct known_accesses {
     struct broker_known_accesses permitted;
     struct broker_tenant_uses tenants;
-    // The connection's namespace was found while broker_space_end_ms() had this value.
+    // The connection's namespace was found to exist while broker_space_end_ms() returned
+    // `space_end_ms`.
     bool has_found_space;
     uint64_t space_end_ms;
     uint64_t generation;  // of the tables, when that value was last compared
@@ -97,7 +98,7 @@ static bool tenant_admits(struct kafka_conn *conn, const struct broker_access *a
     return false;
 }
 
-// CHECKING. Neighbours in the same namespace share a read of its records.
+// CHECKING. Consecutive accesses in the same namespace share one read of its records.
 
 struct access_check {
     struct broker_permission permission;
@@ -146,7 +147,8 @@ static void on_claimed(void *context, rt_err err) {
     check_continue(check);
 }
 
-// Tools set the offsets of other roles' groups with these two requests.
+// The two offset requests do not count as joining, since tools use them to set the offsets of other
+// roles' groups.
 static bool next_claim(struct access_check *check) {
     const struct proto_kafka_api *api = check->request->handler->api;
     const bool joins =
@@ -203,12 +205,13 @@ static void check_continue(struct access_check *check) {
                                            on_permission);
         check->verdicts[check->at] = KAFKA_UNDECIDED;
     }
-    // The handler's next step is long, too.
+    // Yields first after a long check, since the handler's next step will be long, too.
     if (check->count > KAFKA_ITEMS_PER_STEP) return kafka_request_yield(check->request, check_end);
     check_end(check->request);
 }
 
-// A superuser's grants are not watched, which is how other principals get their tenant's account.
+// Gives a superuser its tenant's account. Other principals get it when their grants are watched,
+// but a superuser's are not.
 static void superuser_use_tenant(struct kafka_conn *conn, const struct broker_access *access) {
     if (access->topic && broker_principal_is_superuser(&conn->principal))
         broker_principal_use_tenant(&conn->principal, access->topic->tenant);
@@ -227,16 +230,17 @@ static void check_begin(struct access_check *check) {
     check_end(check->request);
 }
 
-// THE NAMESPACE of groups and transactional ids. Coordinators go on serving while it cannot be
-// read, and a connection waits for that only once and for each InitProducerId.
+// THE NAMESPACE of groups and transactional ids. Coordinators keep serving while it cannot be read.
+// A connection waits for the read only once, and again for each InitProducerId.
 
 static void on_tables(struct broker_manage_request *tables) {
     broker_manage_fini(tables);
     check_begin(rt_container_of(tables, struct access_check, tables));
 }
 
-// The namespace may be newer than this broker's copy of the deletions. With a clock that is behind,
-// its first records would seem to belong to the deleted one. An empty edit updates the copy.
+// Refreshes this broker's copy of the namespace deletions, by an empty edit. The namespace may be
+// newer than that copy, and with a slow clock its first records would seem to belong to the deleted
+// one.
 static void tables_await(struct access_check *check) {
     const struct kafka_conn *conn = check->request->conn;
     const char *tenant =
@@ -277,7 +281,8 @@ static void space_find(struct access_check *check) {
         all->space_end_ms = end_ms;
         all->generation = generation;
     }
-    // A connection may be older than a deletion that this broker has not learnt of.
+    // InitProducerId always checks again: the connection may be older than a deletion that this
+    // broker has not learnt of.
     const bool makes_id = check->request->handler->api == &proto_kafka_init_producer_id_api;
     if ((all->has_found_space && !makes_id) || conn->server->is_stopping ||
         broker_service_lacks_metadata(conn->server->service) ||
@@ -290,7 +295,8 @@ static void space_find(struct access_check *check) {
 
 // STARTING
 
-// A request asks for groups and transactional ids apart from its topics.
+// A request checks groups and transactional ids separately from topics, so the first access gives
+// the kind of all.
 static void check_start(struct kafka_request *request, const struct broker_access *accesses,
                         size_t count, bool lists_operations, kafka_verdicts_fn *done) {
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));

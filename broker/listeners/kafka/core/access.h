@@ -34,10 +34,11 @@ int16_t kafka_cluster_verdict_error(enum kafka_verdict verdict);  // for an acce
 // the subscription. A namespace that does not exist permits no group.
 struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt_bytes group,
                                         enum broker_operation operation);
-// The same with `produce`.
+// Like kafka_group_access, with the grant `produce`.
 struct broker_access kafka_txn_access(const struct kafka_conn *conn, struct rt_bytes id,
                                       enum broker_operation operation);
-// Kafka's cluster is the connection's namespace. The grants are as for a topic, on any one.
+// Kafka's cluster is the connection's namespace. The grants are as for a topic, and a grant on any
+// one topic suffices.
 struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
                                           enum broker_operation operation);
 
@@ -47,7 +48,8 @@ struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
 void kafka_request_check_operations(struct kafka_request *request,
                                     const struct broker_access *accesses, size_t count,
                                     kafka_verdicts_fn *done);
-// Returns the bits for the access with this index. INT32_MIN: they are not known.
+// Returns the authorized-operations bits for the access with this index, or INT32_MIN if they are
+// not known.
 int32_t kafka_authorized_operations(enum broker_resource resource,
                                     const enum kafka_verdict *verdicts, size_t index);
 

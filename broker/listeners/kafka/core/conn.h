@@ -40,12 +40,12 @@ struct kafka_conn {
 // Keeps the struct and its principal in memory. The listener does not close while one is held.
 void kafka_conn_ref(struct kafka_conn *conn);
 void kafka_conn_unref(struct kafka_conn *conn);
-// The principal is known. The connection is charged to its account from now on.
+// Called once the principal is known. The connection is charged to its account from now on.
 void kafka_conn_logged_in(struct kafka_conn *conn);
 struct rt_bytes kafka_conn_host(struct kafka_conn *conn);  // the client's address without its port
-// Reads no further request for this time.
+// Reads no further request for `wait_ns`.
 void kafka_conn_throttle(struct kafka_conn *conn, uint64_t wait_ns);
-// Closes the connection after the responses that are complete. `why` is logged; NULL: nothing is.
+// Closes the connection after sending the complete responses. `why` is logged unless it is NULL.
 void kafka_conn_close(struct kafka_conn *conn, const char *why);
 // In the next turn, frees what has ended and starts what may start.
 void kafka_conn_advance_later(struct kafka_conn *conn);

@@ -25,7 +25,7 @@ size_t kafka_request_bytes_max(const struct rt_loop *loop) {
     return half < REQUEST_BYTES_MOST ? half : REQUEST_BYTES_MOST;
 }
 
-// Full names and keys have the namespace in front.
+// The namespace's size is added, since it prefixes full names and keys.
 size_t kafka_request_estimate(const struct kafka_request *request, size_t names, size_t items) {
     size_t space_size = strlen(request->conn->space);
     return names * (NAME_BYTES + 2 * space_size) + items * (ITEM_BYTES + space_size);
@@ -39,7 +39,8 @@ bool kafka_conn_lacks_memory(struct kafka_conn *conn) {
     return rt_budget_is_tight(budget_of(conn));
 }
 
-// The batches of a frame that was released are still in memory, as entries.
+// Returns the memory that the request uses. A released frame counts, since its batches are still in
+// memory as entries.
 static size_t taken_bytes(const struct kafka_request *request) {
     return BASE_BYTES + request->arena.used_bytes + (request->frame.size ? 0 : request->frame_size);
 }
@@ -48,7 +49,8 @@ static size_t taken_bytes(const struct kafka_request *request) {
 
 static void on_turn(struct rt_account_wait *wait) {
     struct kafka_request *request = rt_container_of(wait, struct kafka_request, memory.turn);
-    // The step may begin a wait that has to be hurried.
+    // The next step may begin a wait, which must be cut short on a closed connection or a stopping
+    // broker.
     if (request->conn->is_closed || request->server->is_stopping)
         kafka_conn_advance_later(request->conn);
     request->memory.next(request);
@@ -67,8 +69,9 @@ static struct kafka_request *request_of(struct rt_list *node) {
     return rt_container_of(node, struct kafka_request, memory.link);
 }
 
-// A request may wait for an earlier one of its connection, so these overdraw together. Once the
-// whole budget is exceeded, all accounts share one overdraft.
+// Whether the request may overdraw its budget. Requests of one connection overdraw together, since
+// one may wait for an earlier one. Once the whole budget is exceeded, all accounts share one
+// overdraft.
 static bool may_overdraw(const struct kafka_request *request, const struct rt_budget *budget) {
     const struct rt_budget *whole = rt_flight_budget(request->server->loop, NULL);
     bool is_exceeded = rt_budget_used(whole) > rt_budget_room(whole), is_free = true;
@@ -80,9 +83,9 @@ static bool may_overdraw(const struct kafka_request *request, const struct rt_bu
     return is_free;
 }
 
-// Decoding, preparing and encoding a huge request cannot yield, and take up to 100 ms. So while
-// other accounts use the loop, such requests of an account are rare. Returns the end of their
-// pause, or NULL if it does not apply.
+// Returns a pointer to the end of the account's pause between huge requests, or NULL if none
+// applies. Decoding, preparing and encoding such a request cannot yield and take up to 100 ms, so
+// they are spaced out while other accounts use the loop.
 static uint64_t *huge_pause_of(const struct kafka_request *request) {
     if (request->is_handled || request->memory.wanted <= HUGE_BYTES) return NULL;
     struct rt_account *account = broker_principal_account(&request->conn->principal);
@@ -91,7 +94,8 @@ static uint64_t *huge_pause_of(const struct kafka_request *request) {
     return &request->server->huge_pauses_ns[rt_hash(name, strlen(name)) % KAFKA_HUGE_PAUSES];
 }
 
-// Reservations leave half of the room to input and to reads.
+// Returns whether the wanted memory could be reserved. Reservations leave half of the budget to
+// input and to reads.
 static bool reservation_take(struct kafka_request *request) {
     struct kafka_request_memory *memory = &request->memory;
     struct rt_budget *budget = budget_of(request->conn);

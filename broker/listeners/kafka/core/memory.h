@@ -17,9 +17,9 @@ enum {
     KAFKA_ITEMS_PER_STEP = 256   // a request with more items yields between them
 };
 
-// The most that one request may take, beside its frame. It follows the size of the machine.
+// The most memory that one request may take, besides its frame. It scales with the machine's size.
 size_t kafka_request_bytes_max(const struct rt_loop *loop);
-// What a request with these names and other items takes, with its response.
+// Estimates the memory of a request with this many names and other items, including its response.
 size_t kafka_request_estimate(const struct kafka_request *request, size_t names, size_t items);
 
 // Reserves `more` bytes beyond what the request has now. Returns true if it has them at once.
@@ -29,9 +29,9 @@ bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_ste
 // Gives back what was reserved and not taken, and charges what was taken beyond it. Called before
 // a long wait.
 void kafka_request_settle(struct kafka_request *request);
-// For a response that grows by stored state, on any loop that has the arena. Charges `more` bytes
-// and returns 0. Or returns COORDINATOR_LOAD_IN_PROGRESS if there is no room now, or
-// INVALID_REQUEST if the request is too large; all later calls then do the same.
+// Charges `more` bytes for a response that grows with stored state, on any loop that has the arena.
+// Returns 0, COORDINATOR_LOAD_IN_PROGRESS if memory is short now, or INVALID_REQUEST if the request
+// is too large. After an error all later calls return it too.
 int16_t kafka_request_grow(struct kafka_request *request, size_t more);
 
 // Runs `step` in a later turn, when the account has its turn, and counts its time.

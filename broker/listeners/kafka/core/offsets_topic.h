@@ -10,8 +10,8 @@
 
 #define KAFKA_OFFSETS_TOPIC RT_BYTES_LITERAL("__consumer_offsets")
 
-// One question to a partition, or one read from it. Owned by the caller, and zeroed but for its
-// inputs, which are borrowed until `done`.
+// One query of a partition, or one read from it. Owned by the caller, who sets the inputs and
+// zeroes the rest. The inputs are borrowed until `done`.
 struct kafka_offsets_read {
     struct rt_bytes space;
     uint32_t partition;

@@ -154,7 +154,7 @@ static bool conn_is_logged_in(const struct kafka_conn *conn) {
            (!conn->login_end_ns || rt_loop_now(conn->server->loop) < conn->login_end_ns);
 }
 
-// Returns false after ending the request.
+// Decodes the request's body. On failure, ends the request and returns false.
 static bool body_decode(struct kafka_request *request, struct proto_kafka_counts *counts) {
     const struct kafka_handler *handler = request->handler;
     void *body = NULL;

@@ -57,7 +57,8 @@ void kafka_request_disconnect(struct kafka_request *request, const char *why);
 // ended.
 void kafka_request_release_frame(struct kafka_request *request);
 
-// Append to a field of the response. The first copies; the second takes a reference of its own.
+// Both append to a records field of the response. The first copies the bytes; the second takes its
+// own reference to the slice.
 void kafka_records_append(struct kafka_request *request, struct proto_kafka_records *records,
                           struct rt_bytes bytes);
 void kafka_records_append_slice(struct kafka_request *request, struct proto_kafka_records *records,

@@ -13,7 +13,7 @@ struct kafka_conn;
 struct kafka_request;
 struct kafka_server;
 
-// In the order in which they open. They close in the reverse order.
+// The modules in the order in which they open. They close in the reverse order.
 enum kafka_module_id {
     KAFKA_ACCESS,
     KAFKA_VERSIONS,
@@ -42,8 +42,8 @@ struct kafka_handler {
     const struct proto_kafka_api *api;
     int16_t version_min, version_max;
     void (*handle)(struct kafka_request *request);  // ends the request now or later (request.h)
-    // The request starts while earlier ones of the same API are under way. Any other request starts
-    // when all earlier ones of its connection have ended.
+    // If set, the request starts while earlier ones of the same API are under way. Otherwise it
+    // starts when all earlier requests of its connection have ended.
     bool overlaps;
     bool precedes_login;
     bool (*is_offered)(const struct kafka_server *server);  // asked once; NULL: always
@@ -54,11 +54,11 @@ struct kafka_module {
     const struct kafka_handler *handlers;
     size_t handler_count;
     void (*open)(struct kafka_server *server);  // sets its item of `states`
-    // The connection has closed, and all its requests have ended. Releases its item of the
-    // connection's `states`.
+    // Called when the connection has closed and all its requests have ended. Releases the module's
+    // item of the connection's `states`.
     void (*forget_conn)(struct kafka_conn *conn);
-    // The topics have closed, and so have the connections of this loop. Ends timers and other work.
-    // What takes longer, or runs on another loop, holds a reference to the service.
+    // Called when the topics and this loop's connections have closed. Ends timers and other work.
+    // Work that takes longer, or runs on another loop, holds a reference to the service.
     void (*close)(struct kafka_server *server);
     // Frees its item of `states`, on the first loop, after the services of all loops have closed.
     void (*destroy)(struct kafka_server *server);

@@ -29,7 +29,7 @@ static struct kafka_request *request_of(struct rt_list *node) {
 
 // STARTING REQUESTS
 
-// A connection waits for memory only while it has requests of its own, which give some back.
+// A request waits for memory only while its connection has others running, which will free some.
 static bool request_may_start(struct kafka_conn *conn, const struct kafka_request *request) {
     if (conn->is_closed || conn->server->is_stopping || rt_timer_is_armed(&conn->throttle) ||
         rt_conn_is_full(&conn->net.stream))
@@ -88,7 +88,7 @@ static void conn_log_in_without_sasl(struct kafka_conn *conn) {
     kafka_conn_close(conn, why.text);
 }
 
-// Without authentication the first request may be large, since nothing has to precede it.
+// Without authentication even the first request may be large, since no login has to precede it.
 static rt_err frame_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
     struct kafka_conn *conn = conn_of(stream);
     struct rt_reader reader = rt_reader_over(have);
@@ -264,7 +264,8 @@ struct broker_net *kafka_net_new(const struct broker_listener *listener) {
         .measure = frame_measure,
         .frame_size_max = LENGTH_BYTES + (size_t)settings->request_bytes_max,
         .out_bytes_max = OUTPUT_BYTES_MAX,
-        // Java's consumer reads its socket only while the application polls.
+        // The stall timeout is as long as the idle time: Java's consumer reads its socket only
+        // while the application polls.
         .stall_timeout_ms = idle_ms};
     return broker_net_new(
         &(struct broker_net_options){.protocol = &protocol,

@@ -33,13 +33,13 @@ struct kafka_partition_set kafka_partition_set_without(struct kafka_partition_se
                                                        struct kafka_partition_set removed,
                                                        struct rt_arena *arena);
 
-// Convert from and to the form of the protocol. Null gives `items` NULL.
+// These convert from and to the protocol's form. A null array gives `items` NULL.
 struct kafka_partition_set kafka_partition_set_from_topics(
     const struct proto_kafka_topic_id_partitions *topics, size_t count, struct rt_arena *arena);
 struct proto_kafka_topic_id_partitions *kafka_partition_set_to_topics(
     struct kafka_partition_set set, size_t *count, struct rt_arena *arena);
 
-// Copies the names. Null gives `items` NULL.
+// Copies the names. A null array gives `items` NULL.
 struct kafka_name_set kafka_name_set_from(const struct rt_bytes *names, size_t count,
                                           struct rt_arena *arena);
 // Returns the item, or NULL.

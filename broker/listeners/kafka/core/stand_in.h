@@ -8,7 +8,7 @@
 
 #include "broker/listeners/kafka/core/conn.h"
 
-// What it points to is copied, but for `context`.
+// Everything that it points to is copied, except `context`.
 struct kafka_stand_in_call {
     const char *space;
     const char *role, *proxy;  // as for broker_principal_assume

@@ -14,10 +14,11 @@
 
 enum kafka_txn_verdict {
     KAFKA_TXN_OPEN,
-    // Not known now. Produce answers NOT_ENOUGH_REPLICAS, TxnOffsetCommit
+    // The verdict is not known now. Produce answers NOT_ENOUGH_REPLICAS, TxnOffsetCommit
     // COORDINATOR_NOT_AVAILABLE.
     KAFKA_TXN_UNDECIDED,
-    // After each of the following, no group is told the end of an earlier transaction any more.
+    // After any of the following verdicts, no group is told the end of an earlier transaction any
+    // more.
     KAFKA_TXN_NOT_ADDED,         // INVALID_TXN_STATE
     KAFKA_TXN_FENCED,            // INVALID_PRODUCER_EPOCH
     KAFKA_TXN_UNKNOWN_PRODUCER,  // INVALID_PRODUCER_ID_MAPPING
@@ -30,7 +31,8 @@ struct kafka_txn_check {
     struct rt_bytes transactional_id;
     int64_t producer_id;
     int16_t epoch;
-    // The full name of a partition, or of a topic that is not partitioned. Empty: `group` counts.
+    // The full name of a partition, or of a non-partitioned topic. If it is empty, `group` is
+    // checked.
     struct rt_bytes topic;
     struct rt_bytes group;
     bool adds;             // the caller has checked the client's permissions for that

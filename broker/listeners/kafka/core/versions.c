@@ -71,7 +71,8 @@ static void features_list(struct kafka_request *request) {
 
 // THE API
 
-// A request in an unknown version has no body. Every client can read the answer of version 0.
+// A request in an unknown version has no body, and is answered in version 0, which every client can
+// read.
 static void versions_handle(struct kafka_request *request) {
     struct proto_kafka_api_versions_response *response = request->response;
     response->api_keys =

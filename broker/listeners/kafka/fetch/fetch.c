@@ -68,13 +68,13 @@ static void round_start(struct kafka_request *request) {
         .wait_ms = may_wait(request, session) ? (uint64_t)body->max_wait_ms : 0,
         .done = on_polled};
     if (round->wait_ms > session->wait_max_ms) round->wait_ms = session->wait_max_ms;
-    // What the response leaves out would be read again.
+    // Reads no more than a response may convert, since the rest would have to be read again.
     size_t converted_max = session->converts ? kafka_fetch_converted_max(request->conn) : SIZE_MAX;
     if (round->bytes_max > converted_max) round->bytes_max = converted_max;
     size_t quota_max = kafka_quota_fetch_bytes_max(request);
     if (round->bytes_max > quota_max) round->bytes_max = quota_max;
     if (round->bytes_min > quota_max) round->bytes_min = quota_max;
-    // With 1, a gap is also worth a response, though it has no bytes.
+    // A minimum of 1 becomes 0, so that a gap, which has no bytes, also triggers a response.
     if (round->bytes_min <= 1 ||
         !broker_principal_admits(principal, round->bytes_min, request->conn->software))
         round->bytes_min = 0;

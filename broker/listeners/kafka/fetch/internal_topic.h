@@ -7,8 +7,8 @@
 
 #include "broker/listeners/kafka/fetch/session.h"
 
-// Sets `internal` in each such partition of the session, or unbinds it. Also sets the session's
-// `wait_max_ms`. `next` runs before the call returns if there is none.
+// Sets `internal` in each of the session's partitions of __consumer_offsets, or unbinds it. Also
+// sets the session's `wait_max_ms`. If there is none, `next` runs before the call returns.
 void kafka_internal_partitions_read(struct kafka_request *request, struct kafka_session *session,
                                     kafka_step_fn *next);
 

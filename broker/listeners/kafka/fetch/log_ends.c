@@ -222,8 +222,8 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     kafka_targets_find(&all->targets, broker_topic_access(NULL, BROKER_OP_DESCRIBE), on_targets);
 }
 
-// OFFSET FOR LEADER EPOCH. No new owner truncates a log, so each epoch lasts to the log's end. A
-// client would take the old end of a former owner for a truncation, so the end is confirmed.
+// OFFSET FOR LEADER EPOCH. A new owner never truncates a log, so each epoch lasts to the log's end.
+// That end is confirmed, since a client would take a former owner's stale end for a truncation.
 
 static void epoch_topic_add(struct errands *all, size_t index,
                             struct proto_kafka_offset_for_leader_epoch_response_topic *out) {

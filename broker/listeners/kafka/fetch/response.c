@@ -58,14 +58,14 @@ static void rest_append(struct filling *self, struct proto_kafka_records *record
                                (struct rt_slice){entry.slab, rest.data, rest.size});
 }
 
-// kafkajs does not get past a batch without records. The clients that hand a marker to the
-// application, kafka-go and kafka-python 2.0, fetch with older versions.
+// Whether a gap is sent as a marker. kafkajs does not get past a batch without records. The clients
+// that hand a marker to the application, kafka-go and kafka-python 2.0, fetch with older versions.
 static bool is_gap_a_marker(const struct filling *self, bool has_transactions) {
     return has_transactions || self->request->header.api_version == KAFKAJS_VERSION;
 }
 
-// Returns how many entries it has used. The first batch of a response may exceed the limits.
-// The records end in front of a partial message.
+// Fills `records` and returns how many entries it has used. The first batch of a response may
+// exceed the limits. The records end before a partial message.
 static size_t records_fill(struct filling *self, const struct kafka_session_partition *partition,
                            struct proto_kafka_records *records) {
     const struct broker_polled *polled = &partition->item->polled;
@@ -125,8 +125,8 @@ static void throttle_note(struct filling *self, const struct broker_poll_item *i
     if (!self->throttle_ns || wait_ns < self->throttle_ns) self->throttle_ns = wait_ns;
 }
 
-// A part of a message would be a wrong value, a null value a tombstone, and a gap a silent loss. So
-// the consumer gets an error until it seeks behind the message.
+// Gives the consumer an error until it seeks past a partial message. Sending a part would give a
+// wrong value, a null value would be a tombstone, and a gap a silent loss.
 static bool partial_refuse(struct filling *self, const struct kafka_session_partition *partition) {
     const struct broker_polled *polled = &partition->item->polled;
     if (!polled->count || !polled->entries[0].is_partial ||
@@ -228,7 +228,7 @@ static void candidates_list(struct kafka_session *session, bool is_full, struct 
               turn_compare);
 }
 
-// Neighbours of the same topic share an item of the response.
+// Consecutive partitions of the same topic share an item of the response.
 static void topics_fill(struct filling *self, const struct candidate *candidates, size_t count,
                         bool is_full) {
     struct proto_kafka_fetch_response *response = self->request->response;

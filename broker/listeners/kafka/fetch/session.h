@@ -71,8 +71,8 @@ struct kafka_session {
     bool converts;         // the latest records were mostly converted from Pulsar's form
     struct kafka_session_topic *topics;          // uthash
     struct kafka_session_partition *partitions;  // uthash
-    // Clients leave a partition out while they have records of it, so it rests for a while before
-    // it is forgotten.
+    // Clients omit a partition while they have buffered records of it, so it stays in `resting` for
+    // a while before it is forgotten.
     struct rt_list fetched, resting, unbound;
     uint64_t serials;
     struct broker_poll *poll;
@@ -85,8 +85,8 @@ struct kafka_session {
 bool kafka_fetch_is_full(const struct proto_kafka_fetch_request *body);
 // Returns the error of a request that does not continue the connection's session.
 int16_t kafka_session_check(const struct kafka_request *request);
-// Applies a request that has passed the check. NULL: it has more partitions than a session or the
-// client's role may hold.
+// Applies a request that has passed the check. Returns NULL if it has more partitions than a
+// session or the client's role may hold.
 struct kafka_session *kafka_session_update(const struct kafka_request *request);
 void kafka_session_forget(struct kafka_conn *conn);
 

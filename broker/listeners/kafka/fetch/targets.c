@@ -67,7 +67,7 @@ void kafka_targets_find(struct kafka_targets *targets, struct broker_access acce
     kafka_lookup_start(request->server, &targets->lookup);
 }
 
-// The name of a cached topic is gone after this turn, so the copy gets its own.
+// Copies a cached topic. The cached name is valid only in this turn, so the copy gets its own.
 static bool topic_copy_cached(struct kafka_request *request, const struct kafka_topic_key *key,
                               struct kafka_topic *topic) {
     const char *space = request->conn->space;
@@ -105,7 +105,8 @@ int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t inde
     return PROTO_KAFKA_NONE;
 }
 
-// Only the directory says that a topic is unknown: its log may be about to be created.
+// Never reports an unknown topic, since its log may be about to be created. Only the directory does
+// that.
 int16_t kafka_offsets_error(enum broker_offset_outcome outcome) {
     switch (outcome) {
     case BROKER_OFFSETS_OK: return PROTO_KAFKA_NONE;

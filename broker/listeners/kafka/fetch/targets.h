@@ -27,10 +27,11 @@ void kafka_targets_expect(struct kafka_targets *targets, size_t index, int32_t p
 // `access` is that of each topic, without the topic. `done` runs in a later turn.
 void kafka_targets_find(struct kafka_targets *targets, struct broker_access access,
                         void (*done)(struct kafka_targets *targets));
-// The same for topics by name, but `done` runs before the call returns if nothing has to be read.
+// Like kafka_targets_find for topics by name, but `done` runs before the call returns if nothing
+// has to be read.
 void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_access access,
                                 void (*done)(struct kafka_targets *targets));
-// The error for a partition of __consumer_offsets, which only readers serve all the same.
+// The error for a partition of __consumer_offsets. Only requests that read serve it nevertheless.
 enum { KAFKA_TARGET_IS_INTERNAL = PROTO_KAFKA_INVALID_TOPIC_EXCEPTION };
 // Returns the error of a partition, or else sets its name. `name` may be NULL.
 int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,

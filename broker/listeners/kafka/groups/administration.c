@@ -148,7 +148,7 @@ static void on_list_verdicts(struct kafka_request *request, const enum kafka_ver
             return list_answer(request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS, 0);
         if (verdicts[i] == KAFKA_PERMITTED) response->groups[kept++] = response->groups[i];
     }
-    // A monitor gets no error that would tell why it sees nothing.
+    // Logs a hint, since a monitor gets no error that would tell why it sees no group.
     if (!kept && response->groups_count &&
         rt_log_allows(&request->server->log_limit, KAFKA_LISTENER))
         rt_log_info(KAFKA_LISTENER,

@@ -12,14 +12,14 @@
 
 enum { WORKERS = 32, CALL_TIMEOUT_MS = 2000 };
 
-// Asks the owner of one partition after the other.
+// Asks the owners of partitions, one after the other.
 struct worker {
     struct broker_retried_call call;
     struct filling *filling;
     struct proto_kafka_offset_fetch_response_partition *partition;
 };
 
-// Takes the topics of the response in turn. Lies in the arena of its request.
+// Processes the topics of the response in turn. Lives in the arena of its request.
 struct filling {
     struct kafka_request *request;
     void (*done)(struct kafka_request *request, bool has_asked);
@@ -132,8 +132,9 @@ static void topic_find(struct filling *self) {
 
 // CHOOSING THE TOPIC
 
-// Without the metadata service a lookup would fail each new group. A restore commits the
-// offsets of its groups, so they depend on the mirrors only until it has ended.
+// Whether the topic may be a restored one. An uncached topic counts as not restored without the
+// metadata service, since a lookup would fail each new group. A restore commits its groups'
+// offsets, so they depend on the mirrors only until it has ended.
 static bool may_be_restored(const struct filling *self) {
     struct kafka_server *server = self->request->server;
     const struct kafka_topic *cached =

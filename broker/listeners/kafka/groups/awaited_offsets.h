@@ -9,8 +9,8 @@
 #include "broker/listeners/kafka/core/request.h"
 #include "proto/kafka/offsets.h"
 
-// For the response of an OffsetFetch: gives the partitions of replicated or restored topics that
-// have neither an offset nor an error the awaited offset, if there is one. A topic whose policies
+// Fills the awaited offset, if any, into an OffsetFetch response, for each partition of a
+// replicated or restored topic that has neither an offset nor an error. A topic whose policies
 // cannot be read counts as replicated. A group whose topic or owner cannot be asked gets the error
 // COORDINATOR_LOAD_IN_PROGRESS. `has_asked` says whether an owner was asked. `done` may run before
 // this call returns.

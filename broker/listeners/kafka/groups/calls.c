@@ -15,7 +15,7 @@ int16_t kafka_coordinator_error(const struct broker_refusal *refusal,
     return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-// A request on its way through its groups. It lives in the request's arena.
+// The progress of a request through its groups. It lives in the request's arena.
 struct round {
     struct kafka_group_call call;
     struct broker_machine_call machine_call;

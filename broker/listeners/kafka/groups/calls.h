@@ -19,7 +19,8 @@ struct kafka_group_call {
     size_t index;               // among the names
     struct coord_group *group;  // it need not exist
     const char *client_host;    // "/127.0.0.1"
-    // For an append whose end is that of the call; `done` is set accordingly, and may be replaced.
+    // For an append whose completion ends the call. Its `done` is preset to do that, and may be
+    // replaced.
     struct broker_machine_write write;
 
     struct rt_list link;  // private
@@ -30,10 +31,11 @@ struct kafka_group_api {
     // On the coordinator's loop, while no append of the group's kind is under way. Ends the call
     // now or later.
     void (*run)(struct kafka_group_call *call);
-    // On the connection's loop: puts the error into the response, and removes what `run` has put
-    // there. The name is invalid, the group is not permitted, or its call has failed.
+    // Called on the connection's loop if the name is invalid, the group is not permitted, or its
+    // call has failed. Puts the error into the response, and removes what `run` has put there.
     void (*fail)(struct kafka_request *request, size_t index, int16_t error);
-    // On the connection's loop, after the last group: ends the request. NULL: it is answered.
+    // On the connection's loop, after the last group: ends the request. If NULL, the response is
+    // sent.
     void (*finish)(struct kafka_request *request);
     // For an API of one group whose calls wait for long. On the coordinator's loop: forgets the
     // call, because its client has gone or the broker stops. The call then fails by itself.

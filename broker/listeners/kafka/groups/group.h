@@ -16,12 +16,12 @@ static inline bool kafka_group_name_is_valid(struct rt_bytes name) {
 
 // KINDS
 
-// The numbers are stored.
+// These values are stored, so they must not change.
 enum kafka_group_type { KAFKA_GROUP_CLASSIC, KAFKA_GROUP_CONSUMER, KAFKA_GROUP_SHARE };
 
 enum kafka_offset_use { KAFKA_OFFSETS_COMMIT, KAFKA_OFFSETS_TXN_COMMIT, KAFKA_OFFSETS_FETCH };
 
-// The member that a request about offsets names. A client that is none sends epoch -1 and no id.
+// The member that a request about offsets names. A non-member sends epoch -1 and no id.
 struct kafka_member_claim {
     enum kafka_offset_use use;
     int16_t api_version;
@@ -43,13 +43,13 @@ enum { KAFKA_LEAVE_MEMBERS_SINCE = 3 };  // the version of LeaveGroup that has a
 
 // The `calls` of a kind.
 struct kafka_kind_calls {
-    // Returns Kafka's error for the request, or 0. NULL without offsets.
+    // Returns Kafka's error for the request, or 0. NULL for a kind without offsets.
     int16_t (*check_member)(struct coord_group *group, const struct kafka_member_claim *claim);
     // DeleteGroups, for a group without members: removes what the group has elsewhere, then calls
     // kafka_group_call_delete() or kafka_group_call_fail(). May be NULL.
     void (*prepare_deletion)(struct coord_group *group, struct kafka_group_call *call);
-    // Puts what __consumer_offsets has for the kind's record with this key into the log. If it does
-    // not exist, these are tombstones, and the group may be of another kind. May be NULL.
+    // Puts the __consumer_offsets records for the kind's record with this key into the log. Unless
+    // `exists`, these are tombstones, and the group may be of another kind. May be NULL.
     void (*show)(const struct coord_group *group, struct rt_bytes key, bool exists,
                  struct kafka_offsets_log *log);
     const struct kafka_classic_calls *classic_calls;  // may be NULL
@@ -64,7 +64,7 @@ void kafka_group_kind_register(struct kafka_server *server, const struct coord_g
 
 // GROUPS
 
-// The `own` of a coordinator.
+// Kafka's state in a coordinator's `own` member.
 struct kafka_coordinator {
     struct kafka_pending_check *pending_checks;  // uthash
     struct kafka_view_of_space *views;           // of __consumer_offsets; uthash by namespace
@@ -77,9 +77,9 @@ static inline struct kafka_server *kafka_server_of(const struct coord_group *gro
 
 // For handlers of broker/service/rpc/remote.h, whose `state` is then the coordinator.
 struct broker_machines *kafka_group_machines(const struct kafka_server *server);
-// Gives the group this kind unless it has it, and deletes the records of the former. Called only
-// within the `run` of a call. Returns Kafka's error or 0: GROUP_ID_NOT_FOUND if the group cannot
-// change its kind, POLICY_VIOLATION if the namespace has no room, or a coordinator's error.
+// Changes the group to this kind if necessary, deleting the former kind's records. Called only
+// within the `run` of a call. Returns 0 or Kafka's error: GROUP_ID_NOT_FOUND if the group cannot
+// change its kind, POLICY_VIOLATION if the namespace has no free memory, or a coordinator's error.
 int16_t kafka_group_claim(struct coord_group *group, const struct coord_group_kind *kind);
 // Kafka's error for an error of an append; 0 for none.
 int16_t kafka_append_error(rt_err err);

@@ -90,7 +90,8 @@ static void change_refuse(struct change *change, int16_t error) {
     kafka_request_answer(change->request);
 }
 
-// Some clients look for the errors of a coordinator only if all partitions have failed.
+// A coordinator error fails the whole request: some clients look for one only if all partitions
+// have failed.
 static void on_topics_checked(struct kafka_request *request) {
     struct change *change = request->state;
     for (struct item *item = change->items; item; item = item->next) {
@@ -133,8 +134,8 @@ static int16_t committer_check(struct coord_group *group, const struct kafka_mem
                                                        : PROTO_KAFKA_ILLEGAL_GENERATION;
 }
 
-// In a namespace without room, offsets that exist can still be moved. Transactions may do that,
-// too, with as many pending offsets as the group has committed ones.
+// In a namespace without free memory, existing offsets can still be moved. Transactions may do
+// that, too, with as many pending offsets as the group has committed ones.
 static bool commit_fits(struct coord_group *group, const struct change *change) {
     bool replaces = change->claim.use == KAFKA_OFFSETS_COMMIT ||
                     HASH_COUNT(group->records[COORD_SECTION_PENDING]) <

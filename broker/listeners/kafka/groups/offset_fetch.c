@@ -14,7 +14,7 @@
 
 enum { SEVERAL_GROUPS_SINCE = 8 };
 
-// Stands beside a topic of the response.
+// Extra data for one topic of the response.
 struct origins {
     struct coord_topic_id *ids;  // for each partition: the topic for which it was committed
     struct coord_topic_id newest;
@@ -26,7 +26,7 @@ struct fetch {
     struct proto_kafka_offset_fetch_request_group only_group;
     struct origins **origins;  // by group and topic
     struct kafka_topic_check *checks;
-    // The answers of the first reading, with awaited offsets. NULL: there is no second reading.
+    // The results of the first read, with awaited offsets. NULL if there is no second read.
     const struct proto_kafka_offset_fetch_response_group *first;
 };
 
@@ -261,7 +261,8 @@ static void on_awaited(struct kafka_request *request, bool has_asked) {
     offsets_read(request);
 }
 
-// Only named partitions can lack an offset, and both readings have them in the same order.
+// Gives partitions that lack an offset in the second read the result of the first. Only named
+// partitions can lack one, and both reads have them in the same order.
 static void readings_join(struct kafka_request *request, size_t index) {
     const struct fetch *fetch = request->state;
     const struct proto_kafka_offset_fetch_response_group *first = &fetch->first[index];

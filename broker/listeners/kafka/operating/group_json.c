@@ -24,7 +24,7 @@ static void item_add(struct view *view, json_t *list, json_t *item) {
     view->room--;
 }
 
-// Returns the member's empty assignment.
+// Adds a member, and returns its assignment array, which is still empty.
 static json_t *member_add(struct view *view, struct rt_bytes id, struct rt_bytes client,
                           struct rt_bytes host) {
     json_t *assignment = json_array();

@@ -5,7 +5,7 @@
 #include "broker/listeners/kafka/groups/group.h"
 #include "runtime/json/json.h"
 
-// Each member, offset and assigned partition takes one from `*room`. At 0 the rest is left out.
+// Each member, offset and assigned partition decrements `*room`. At 0 the rest is left out.
 json_t *kafka_group_json(struct coord_group *group, size_t *room);
 
 #endif

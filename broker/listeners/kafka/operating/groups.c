@@ -200,7 +200,8 @@ void kafka_job_locate_group(struct kafka_job *job, kafka_job_step *then) {
 
 // DESCRIBING
 
-// As in Kafka's tools, the lag leaves out partitions without a commit. Without any there is none.
+// As in Kafka's tools, the total lag leaves out partitions without a commit. If none has a commit,
+// there is no lag.
 static void description_answer(struct kafka_job *job) {
     int64_t sum = 0;
     bool is_known = true, has_lag = false;
@@ -220,7 +221,8 @@ static void lags_ask(struct kafka_job *job) {
     kafka_rows_ask_lags(job, description_answer);
 }
 
-// Only the owner of a partition knows whether a large distance includes a jump of the offsets.
+// Sets each lag to the distance from the end. For a large distance it asks the partition's owner,
+// which alone knows whether the offsets have jumped.
 static void lags_set(struct kafka_job *job) {
     bool may_have_jumped = false;
     kafka_rows_sift(job);
@@ -245,7 +247,8 @@ static void member_copy(json_t *to, const json_t *from, const char *name) {
     if (value) json_object_set(to, name, value);
 }
 
-// The assignment moves to the rows, so it has only topics that the user may describe.
+// Moves the member's assignment to the rows, so that it shows only topics that the user may
+// describe.
 static void member_describe(struct kafka_job *job, json_t *member) {
     const json_t *assignment = json_object_get(member, "assignment");
     for (size_t i = 0; i < json_array_size(assignment) && !kafka_job_group_shares(job); i++) {

@@ -17,7 +17,7 @@
 struct kafka_job;
 typedef void kafka_job_step(struct kafka_job *job);
 
-// Requests of one API to numbered destinations. Those with a temporary error are repeated for some
+// Requests of one API to numbered destinations. Those with a temporary error are retried for some
 // seconds.
 struct kafka_round {
     const struct proto_kafka_api *api;  // NULL: KAFKA_ASK_GROUP, with JSON as the response

@@ -8,7 +8,8 @@
 #include "broker/service/operator_call.h"
 
 void kafka_listing_of_groups(struct kafka_server *server, struct broker_operator_call *call);
-// The transactional ids that have an open transaction, with its id in Pulsar's form.
+// Lists the transactional ids that have an open transaction, each with that transaction's id in
+// Pulsar's form.
 void kafka_listing_of_transactions(struct kafka_server *server, struct broker_operator_call *call);
 
 #endif

@@ -14,8 +14,8 @@ struct rt_bytes kafka_row_topic(const json_t *row);
 int64_t kafka_row_number(const json_t *row, const char *member);  // -1: it has none
 void kafka_row_set(json_t *row, const char *member, int64_t number);
 
-// Finds the topics of the rows, and replaces a row with KAFKA_ALL_PARTITIONS by one for each. A
-// topic that does not exist keeps its row: only a request may tell the user about it.
+// Finds the topics of the rows, and replaces a row with KAFKA_ALL_PARTITIONS by one row per
+// partition. A topic that does not exist keeps its row: only a request may tell the user about it.
 void kafka_rows_locate(struct kafka_job *job, kafka_job_step *then);
 // Sets `member` of each located row to the offset at this time, if there is one.
 void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t timestamp,
@@ -23,8 +23,8 @@ void kafka_rows_ask_offsets(struct kafka_job *job, const char *member, int64_t t
 // Sets `lag` of each located row to the number of records from its `offset` on, if the partition's
 // owner answers. The job tolerates errors.
 void kafka_rows_ask_lags(struct kafka_job *job, kafka_job_step *then);
-// After a round that tolerates errors: removes the rows that are forbidden or do not exist, and
-// sets `error` of the rows that have failed otherwise. The rows are no longer located.
+// Call this after a round that tolerates errors. Removes the rows that are forbidden or do not
+// exist, and sets `error` of those that have failed otherwise. The rows are then no longer located.
 void kafka_rows_sift(struct kafka_job *job);
 
 #endif

@@ -1,16 +1,17 @@
-// What a broker answers to the jobs (job.h) of any broker. Loop: any.
+// The requests that a broker serves for the jobs (job.h) of any broker. Loop: any.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_QUESTIONS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_OPERATING_QUESTIONS_H
 
 #include "broker/listeners/kafka/core/conn.h"
 
-// These run one of Kafka's requests with the rights of a user. The bytes are a line of
-// kafka_asker_write(), then the frame with its length. The answer is the frame without it.
+// These handlers run one of Kafka's requests with a user's rights. The payload is a line from
+// kafka_asker_write(), then the frame with its length prefix. The reply is a frame without that
+// prefix.
 #define KAFKA_ASK_OWNER "kafka.ask-owner"
 #define KAFKA_ASK_BROKER "kafka.ask-broker"
-// Its key is that of a group. It checks no permission, and answers a JSON object: `coordinator` is
-// the partition that has the group, `group` is that of group_json.h or absent, and `complete` says
-// that nothing was left out of it.
+// This handler's key is that of a group. It checks no permission, and replies with a JSON object:
+// `coordinator` is the partition that has the group, `group` is as in group_json.h or absent, and
+// `complete` says that nothing was left out of `group`.
 #define KAFKA_ASK_GROUP "kafka.ask-group"
 
 // Returns false if a role is not UTF-8.

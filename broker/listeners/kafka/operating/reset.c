@@ -1,5 +1,5 @@
-// Resets the offsets of a group by the rules of kafka-consumer-groups.sh: the group has no members,
-// a new offset stays within the log, and a time behind the last record means the end.
+// Resets the offsets of a group by the rules of kafka-consumer-groups.sh: the group must have no
+// members, a new offset stays within the log, and a time after the last record means the end.
 #include <stdckdint.h>
 #include <stdlib.h>
 
@@ -17,7 +17,7 @@ struct reset {
     json_t *chosen;  // the rows that the request names; `kept` owns them
 };
 
-// COMMITTING. The coordinator refuses it if a member has joined meanwhile.
+// COMMITTING. The coordinator refuses the commit if a member has joined meanwhile.
 
 static void commit_prepare(struct kafka_job *job, size_t index, void *body,
                            struct broker_remote_call *call, struct rt_arena *arena) {
@@ -158,7 +158,7 @@ static void group_check(struct kafka_job *job) {
         json_array_clear(job->rows);
         json_array_extend(job->rows, reset->chosen);
     }
-    // A shift needs an offset, so it is for the partitions that have one.
+    // A shift needs a committed offset, so it applies only to the partitions that have one.
     if (json_array_size(job->rows) && !job->topic && reset->target != BY_SHIFT)
         return kafka_job_locate_group(job, starts_ask);
     if (json_array_size(job->rows)) return kafka_rows_locate(job, starts_ask);

@@ -2,7 +2,8 @@
 
 #include "broker/listeners/kafka/core/memory.h"
 
-// Expanded bytes for the event loop. The defaults of all clients make batches of 1 MB at most.
+// Limits on the bytes decompressed on the event loop. By default all clients make batches of at
+// most 1 MB.
 enum { LOOP_BYTES_MAX = 2 << 20, LOOP_RECOMPRESSED_BYTES_MAX = 128 << 10, LIMIT_FACTOR = 8 };
 
 static bool needs_other_codec(const struct kafka_batch_check *check) {
@@ -20,7 +21,8 @@ static void check_run(struct kafka_batch_check *check, struct broker_form_scratc
         scratch, &check->head, (enum proto_kafka_compression)check->codec, size_max);
 }
 
-// The codec has a window or an output beside the expanded records.
+// Decompressed records may take half of a request's memory, since the codec also needs a window or
+// an output buffer.
 static size_t plain_max_of(const struct kafka_batch_check *check) {
     size_t half = kafka_request_bytes_max(check->request->server->loop) / 2;
     return half < BROKER_FORM_PLAIN_MAX ? half : BROKER_FORM_PLAIN_MAX;
@@ -43,7 +45,8 @@ static void work_run(struct rt_work *work) {
 
 static void on_worked(struct rt_work *work);
 
-// The machine's workers also serve the disks of a standalone, so each loop has a thread for this.
+// Runs the first check on the loop's own extra thread, since the machine's workers also serve a
+// standalone's disks.
 static void first_submit(struct kafka_server *server) {
     struct kafka_batch_check *first =
         rt_container_of(server->batch_checks.next, struct kafka_batch_check, link);

@@ -5,7 +5,8 @@
 #include "broker/service/attach/topic_load.h"
 #include "proto/kafka/produce.h"
 
-// Partitions beyond this many producers get an error after which clients ask for them again.
+// Once a response has this many producers, further partitions get an error that makes clients ask
+// for them again.
 enum { PRODUCERS_MAX = 200000 };
 
 struct description {
@@ -65,7 +66,7 @@ static void partition_load(struct rt_task *task) {
 
 // ON THE CONNECTION'S LOOP
 
-// Returns false if the partition has its answer without a visit.
+// Returns false if the partition's result is known without a visit.
 static bool visit_start(struct description *self) {
     struct kafka_request *request = self->targets.request;
     int16_t error = kafka_targets_partition(&self->targets, self->topic,

@@ -39,7 +39,8 @@ static const struct kafka_outcome by_reason[BROKER_REASONS] = {
 };
 // clang-format on
 
-// After any other reason, a missing topic too, the client asks for metadata and learns the truth.
+// Any other reason, even a missing topic, gives NOT_LEADER_OR_FOLLOWER: the client then fetches
+// metadata and learns the real cause.
 struct kafka_outcome kafka_outcome_of_reason(enum broker_reason reason) {
     return by_reason[reason].error ? by_reason[reason] : OUTCOME(NOT_LEADER_OR_FOLLOWER, NULL);
 }

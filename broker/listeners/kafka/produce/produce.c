@@ -1,5 +1,5 @@
-// Produce, on the connection's loop. One request after the other finds its topics, checks its
-// batches and sends one packet to each loop concerned. From then on the requests overlap.
+// Produce, on the connection's loop. Each request in turn finds its topics, checks its batches and
+// sends one packet to each loop concerned. From then on the requests overlap.
 #include <assert.h>
 
 #include "broker/listeners/kafka/core/memory.h"
@@ -181,7 +181,8 @@ static struct broker_batch_rules rules_of(const struct kafka_request *request,
                                        .after_max_ms = configs->timestamp_after_max_ms};
 }
 
-// Clients tell the application that the records which are not named were good.
+// Names all bad records or none, since clients tell the application that the unnamed ones were
+// good.
 static void bad_records_name(struct production *self, const struct broker_batch_verdict *verdict,
                              struct proto_kafka_produce_response_partition *answer) {
     size_t count = verdict->record_count;
@@ -238,7 +239,8 @@ static void records_hold(struct production *self, struct kafka_batch *batch) {
     batch->head.records = rt_slice_bytes(batch->frame);
 }
 
-// Puts the next batch into its packet, or answers it. Without an error, its check has ended.
+// Puts the next batch into its packet, or sets its result. If `error` is 0, the batch's check has
+// ended.
 static void batch_route(struct production *self, int16_t error) {
     const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
     struct rt_bytes sent = next_batch(self);
@@ -315,7 +317,8 @@ static void batches_route(struct kafka_request *request) {
     shipments_send(self);
 }
 
-// After a lookup the request is outside of its connection's turn, whose time is counted.
+// Accounts for the time of routing: after a lookup the request runs outside its connection's turn,
+// whose time is counted.
 static void batches_begin(struct kafka_request *request) {
     struct rt_account *account = broker_principal_account(&request->conn->principal);
     struct rt_loop *loop = request->server->loop;

@@ -14,7 +14,8 @@ struct route_end {
 
 struct kafka_route {
     int32_t partition;
-    // By `is_partitioned` of the topic, which may be deleted and made again as the other kind.
+    // Indexed by the topic's `is_partitioned`, since the topic may be deleted and recreated as the
+    // other kind.
     struct route_end ends[2];
     int64_t producer_id;  // of the previous batch
     int32_t next_sequence;
@@ -28,7 +29,7 @@ static bool is_writerless(const struct kafka_route *route) {
     return !route->ends[0].writer && !route->ends[1].writer;
 }
 
-// With its writer, which has the name again.
+// Returns the memory of a route and its writer, which has a second copy of the name.
 static size_t route_bytes(size_t key_size) {
     return ROUTE_BYTES + 2 * key_size;
 }
@@ -44,7 +45,8 @@ static void route_forget(struct kafka_routes *routes, struct kafka_route *route)
     rt_free(route);
 }
 
-// A request that is being routed may hold writers that it has not posted to yet.
+// Drops unused routes, but not while a request is being routed: it may hold writers that it has not
+// posted to yet.
 static void routes_sweep(struct rt_timer *timer) {
     struct kafka_routes *routes = rt_container_of(timer, struct kafka_routes, sweep);
     struct kafka_route *route, *next;

@@ -24,13 +24,13 @@ struct kafka_routes {
 struct kafka_routes *kafka_routes_of(struct kafka_conn *conn);
 void kafka_routes_forget(struct kafka_conn *conn);
 
-// The topic has a legal name. May return NULL for a partition that is not known to exist, if the
-// connection has named too many of these. If the connection's account has no room, it closes the
-// connection and returns NULL from then on, so that no batch overtakes the one that was refused.
+// The topic must have a legal name. May return NULL for a partition that is not known to exist, if
+// the connection has named too many of these. If the connection's account has no free memory,
+// closes the connection and returns NULL from then on, so that no batch overtakes the refused one.
 struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct kafka_topic *topic,
                                     int32_t partition);
-// Notes the numbers of a batch, whatever becomes of it. Returns whether it is the sequel of the
-// previous one.
+// Records the producer id, epoch and sequence of a batch, whatever its outcome. Returns whether it
+// directly follows the previous batch.
 bool kafka_route_note(struct kafka_route *route, const struct proto_kafka_batch *batch);
 // Returns the writer of a partition that exists, and the index of its loop.
 struct kafka_writer *kafka_route_writer(struct kafka_routes *routes, struct kafka_route *route,

@@ -14,7 +14,7 @@ enum { ATTACH_TIMEOUT_MS = 20000 };  // below the 30 s after which clients give 
 // It attaches again only after the last receipt, so that no batch overtakes an earlier one.
 enum writer_state { WRITER_DETACHED, WRITER_ATTACHING, WRITER_READY, WRITER_LEAVING };
 
-// The last question to a transaction's coordinator.
+// The last request to a transaction's coordinator.
 struct writer_txn {
     struct kafka_txn_check check;
     struct kafka_writer *writer;
@@ -78,8 +78,9 @@ static void on_published(void *context, const struct service_receipt *receipt) {
     batch->answer->log_start_offset = service_producer_start_offset(self->producer);
     if (self->throttled_until_ns > batch->packet->throttled_until_ns)
         batch->packet->throttled_until_ns = self->throttled_until_ns;
-    // The failure of another producer's entry may have ended the demand of batch_publish(). A batch
-    // with a producer id has renewed it (broker/parts/idempotence).
+    // Checks the acks again: the failure of another producer's entry may have cancelled the minimum
+    // that batch_publish() demanded. A batch with a producer id has renewed it
+    // (broker/parts/idempotence).
     if (!receipt->err && !is_duplicate && batch->acks_min > 1 &&
         service_producer_lacks_acks(self->producer, batch->acks_min))
         return batch_end(batch, (struct kafka_outcome){PROTO_KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND,
@@ -133,7 +134,7 @@ static void on_ready(void *context) {
     first_pause_end(&self->first_pause);
 }
 
-// Clients show the message of such an error.
+// Keeps the text of a NOT_ALLOWED refusal, since clients show it.
 static void on_refused(void *context, const struct broker_refusal *refusal) {
     struct kafka_writer *self = context;
     while (refusal->reason == BROKER_REASON_NOT_ALLOWED && !rt_list_is_empty(&self->queue)) {
@@ -239,7 +240,8 @@ static bool is_txn_known(const struct kafka_writer *self, const struct kafka_bat
            service_producer_is_in_txn(self->producer, &txn->check.txn);
 }
 
-// Without an answer the batches behind this one fail, too, instead of waiting one after the other.
+// If the coordinator has not answered, the batches behind this one fail too, instead of each
+// waiting in turn.
 static void on_txn_checked(struct kafka_txn_check *check, enum kafka_txn_verdict verdict) {
     struct kafka_writer *self = rt_container_of(check, struct writer_txn, check)->writer;
     self->txn->is_asking = false;

@@ -30,7 +30,7 @@ struct kafka_packet {
     struct broker_role_lists role_lists;
     uint64_t throttled_until_ns;  // result
     char refusal[120];            // the first of a topic, for the answers; "": none
-    // All batches have their answer. It may be called before kafka_packet_write returns.
+    // Called when all batches have their result, possibly before kafka_packet_write returns.
     void (*done)(struct kafka_packet *packet);
 };
 
@@ -50,8 +50,8 @@ void kafka_packet_write(struct kafka_packet *packet);
 
 // On the connection's loop. The name is copied.
 struct kafka_writer *kafka_writer_new(struct kafka_sender *sender, const struct broker_name *name);
-// On the connection's loop, after its last packet was posted. Batches that have not reached the
-// topic fail. Then the writer is freed, and its reference to the connection ends.
+// Called on the connection's loop, after the writer's last packet was posted. Batches that have not
+// reached the topic fail. Then the writer is freed, and drops its reference to the connection.
 void kafka_writer_retire(struct kafka_writer *writer, struct kafka_conn *conn);
 
 #endif

@@ -36,7 +36,8 @@ void kafka_quota_rates_read(const struct broker_entry *entry, int64_t rates[KAFK
     json_decref(value);
 }
 
-// Kafka's order is that of the user's part, and then that of the client's: named, default, absent.
+// Kafka's precedence goes by the user part, then by the client part, each in the order named,
+// default, absent.
 int64_t kafka_quota_find(const struct broker_table *table, enum kafka_quota_rate rate,
                          struct kafka_quota_entity *client) {
     enum { KINDS = KAFKA_QUOTA_NAMED + 1 };

@@ -20,12 +20,12 @@ struct kafka_quota_entity {
 void kafka_quota_key_write(const struct kafka_quota_entity *entity, struct rt_buf *key);
 struct kafka_quota_entity kafka_quota_key_read(struct rt_bytes key);  // borrows from the key
 
-// Sets the bytes per second of the entry's rates. 0: it does not have that one.
+// Reads the entry's rates in bytes per second. A rate that it lacks is 0.
 void kafka_quota_rates_read(const struct broker_entry *entry, int64_t rates[KAFKA_QUOTA_RATES]);
 
-// Returns the bytes per second that hold for a client, by Kafka's order of entities; 0: no limit.
-// `client` has both names. The parts that the deciding entity lacks become absent, so that it then
-// names all clients that share the rate. An entry that cannot be read is passed over.
+// Returns a client's limit in bytes per second, by Kafka's precedence of entities, or 0 for no
+// limit. `client` has both names on entry. The parts that the deciding entity lacks become absent,
+// so that it then names all clients that share the rate. Unreadable entries are skipped.
 int64_t kafka_quota_find(const struct broker_table *table, enum kafka_quota_rate rate,
                          struct kafka_quota_entity *client);
 

@@ -36,7 +36,7 @@ struct limits {
     bool is_closed;
 };
 
-// What a connection has looked up.
+// A connection's cached quota lookup.
 struct client {
     uint64_t generation;
     bool has_table;
@@ -82,7 +82,7 @@ static void on_sweep(struct rt_timer *timer) {
     if (self->buckets) rt_timer_after(timer, SWEEP_MS * RT_NS_PER_MS);
 }
 
-// REPORTS visit the other loops in turn, and end on their own.
+// REPORTS visit the other loops in turn, and end on the loop that sent them.
 
 struct report {
     struct rt_task task;
@@ -145,7 +145,7 @@ static struct bucket *bucket_choose(struct limits *self, const struct kafka_requ
     struct rt_buf text = {0};
     struct bucket_id id;
     if (!limit.bytes) return NULL;
-    // Clients choose their ids, so that beyond this number all ids of a user share a bucket.
+    // Clients choose their own ids, so beyond BUCKETS_MAX all ids of a user share one bucket.
     if (HASH_COUNT(self->buckets) >= BUCKETS_MAX)
         sharers.parts[KAFKA_QUOTA_CLIENT].kind = KAFKA_QUOTA_ABSENT;
     kafka_quota_key_write(&sharers, &text);

@@ -10,12 +10,12 @@
 
 // These three read the client id, so the request must still have its frame.
 
-// Counts the bytes, and returns for how long the client has to pause; 0: not at all.
+// Counts the bytes, and returns for how long the client has to pause, or 0.
 uint64_t kafka_quota_charge(struct kafka_request *request, enum kafka_quota_rate rate,
                             size_t bytes);
 // The bytes that a fetch should ask for at most, so that its pause is short.
 size_t kafka_quota_fetch_bytes_max(struct kafka_request *request);
-// Charges the records of a fetch, pauses the connection, and raises the response's time to that.
+// Charges the records of a fetch, pauses the connection, and raises `*throttle_ms` to that pause.
 void kafka_quota_charge_fetch(struct kafka_request *request, size_t bytes, int32_t *throttle_ms);
 
 // For the module.

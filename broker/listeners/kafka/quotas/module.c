@@ -30,7 +30,7 @@ static size_t index_of(struct rt_bytes word, const char *const *names, size_t co
 
 // DESCRIBING
 
-// No quota is for an address, so a filter for one is valid and finds nothing.
+// There are no quotas by IP address, so a filter for one is valid but finds nothing.
 static int16_t filter_check(const struct proto_kafka_describe_client_quotas_request *filter) {
     static const char *const types[] = {"user", "client-id", "ip"};
     unsigned seen = 0;

@@ -59,7 +59,7 @@ bool kafka_acl_of_grant(const json_t *grant, struct rt_arena *arena, struct kafk
     struct broker_name name = {.local = rt_bytes_of(group ? group : "*")};
     if (!role || !(group || produces || consumes) || (group && is_wildcard(name.local)))
         return false;
-    // No ACL names a single partition: one with that name is about another topic.
+    // Skips a grant on a single partition: an ACL with that name would be about another topic.
     if (topic && (broker_name_parse(rt_bytes_of(topic), &name) || !name.is_persistent ||
                   name.partition >= 0))
         return false;

@@ -14,7 +14,7 @@ struct kafka_acl {
     struct rt_bytes name, principal, host;
 };
 
-// Both results borrow their texts. RT_EINVAL: the ACL cannot be stored.
+// Both results borrow their texts. The first fails with RT_EINVAL if the ACL cannot be stored.
 rt_err kafka_acl_to_rule(const struct kafka_acl *acl, struct broker_rule *rule, struct rt_why *why);
 struct kafka_acl kafka_acl_of_rule(struct rt_bytes principal, const struct broker_acl *rule);
 // Returns an edit of BROKER_MANAGE_EDIT_RULES. `verb` is "add" or "remove".
@@ -24,7 +24,7 @@ json_t *kafka_acl_edit(const char *verb, struct rt_bytes principal, const struct
 bool kafka_acl_of_grant(const json_t *grant, struct rt_arena *arena, struct kafka_acl *acl);
 
 bool kafka_acl_matches(const struct kafka_acl *acl, const struct kafka_acl *filter);
-// The ACLs of one resource follow each other in this order.
+// A sort order in which the ACLs of one resource are adjacent.
 int kafka_acls_compare(const struct kafka_acl *a, const struct kafka_acl *b);
 
 #endif

@@ -42,7 +42,7 @@ static int matches_compare(const void *left, const void *right) {
     return kafka_acls_compare(&a->acl, &b->acl);
 }
 
-// A rule and a grant may stand for the same ACL.
+// Sorts the matches and merges duplicates, since a rule and a grant may stand for the same ACL.
 static void search_end(struct kafka_request *request) {
     struct kafka_acl_search *self = request->state;
     struct kafka_acl_match *all = self->matches = (void *)self->found.data;
@@ -115,7 +115,7 @@ static void on_current(struct kafka_request *request, const struct kafka_securit
     kafka_security_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_grants);
 }
 
-// After an empty edit this broker has the rules that were made at other brokers before.
+// Starts with an empty edit, after which this broker has the rules made earlier at other brokers.
 void kafka_acl_search_start(struct kafka_request *request) {
     kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, json_array(), on_current);
 }

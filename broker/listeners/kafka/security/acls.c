@@ -28,7 +28,7 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
     self->permitted(request);
 }
 
-// No grant permits these calls.
+// These calls need BROKER_MANAGE, which no grant gives.
 static void call_start(struct kafka_request *request, enum broker_operation operation,
                        kafka_step_fn *permitted, kafka_security_done_fn *answer) {
     struct acl_call *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
@@ -191,7 +191,8 @@ void kafka_create_acls_handle(struct kafka_request *request) {
     call_start(request, BROKER_OP_ALTER, creation_start, creation_answer);
 }
 
-// DELETING. Grants go first, so that a failure in between leaves none without its Deny.
+// DELETING. Grants are deleted first, so that a failure in between leaves no grant without its
+// Deny.
 
 static void deletion_answer(struct kafka_request *request,
                             const struct kafka_security_result *result) {

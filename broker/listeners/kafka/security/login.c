@@ -76,7 +76,8 @@ static void login_reply(struct login *login, struct rt_bytes message, uint64_t l
     kafka_request_answer(request);
 }
 
-// Clients take a refusal as final. After a mere disconnection they try again.
+// Closes the connection without a refusal. Clients take a refusal as final, but retry after a
+// disconnection.
 static void login_abandon(struct login *login, const char *why) {
     kafka_conn_close(login->conn, why);
     if (login->request) kafka_request_end_silently(login->request);
@@ -95,7 +96,7 @@ static void login_refuse(struct login *login, const char *why) {
     login_abandon(login, why);
 }
 
-// Returns how long the login lasts: until the credentials expire, and at most the setting.
+// Returns how long the login lasts: until the credentials expire, but at most `login_max_ms`.
 static uint64_t login_lifetime_ms(const struct kafka_conn *conn) {
     uint64_t limit_ms = (uint64_t)conn->server->settings->login_max_ms;
     uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(conn->server->loop)) / RT_NS_PER_MS;

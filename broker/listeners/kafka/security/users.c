@@ -130,7 +130,7 @@ static bool password_is_acceptable(
            password->salted_password.size == kind->digest_size;
 }
 
-// `password` NULL: the user's password for this mechanism is deleted.
+// If `password` is NULL, the user's password for this mechanism is deleted.
 static void change_add(
     struct kafka_request *request, struct rt_bytes name, int8_t mechanism,
     const struct proto_kafka_alter_user_scram_credentials_request_upsertion *password) {

@@ -51,7 +51,8 @@ static void acquisition_continue(struct kafka_share_exchange *self) {
     struct kafka_request *request = self->request;
     if (self->is_taking) return;
     bool wants_more = appetite->messages > 0 && appetite->bytes > 0 && !request->conn->is_closed;
-    // The client fetches again at once, and then the terms are read afresh.
+    // The terms have expired, so reply now. The client fetches again at once, and they are reread
+    // then.
     if (!rt_list_is_empty(&self->ready) && rt_loop_now(self->timer.loop) >= self->terms_end_ns) {
         self->is_due = true;
     } else if (wants_more && !rt_list_is_empty(&self->ready)) {

@@ -1,4 +1,4 @@
-// The state of a ShareFetch or ShareAcknowledge. The second is handled as a ShareFetch that takes
+// The state of a ShareFetch or ShareAcknowledge. The latter is handled as a ShareFetch that takes
 // no records. Private to this folder.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_EXCHANGE_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_EXCHANGE_H

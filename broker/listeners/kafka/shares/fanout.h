@@ -27,7 +27,8 @@ struct kafka_fanout_topic {
     struct proto_kafka_uuid id;
 };
 
-// Owned by the caller, and zeroed but for its inputs, which are borrowed until `done`.
+// Owned by the caller, who sets the inputs and zeroes the rest. The inputs are borrowed until
+// `done`.
 struct kafka_fanout {
     struct kafka_server *server;
     struct rt_arena *arena;

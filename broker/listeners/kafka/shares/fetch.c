@@ -1,6 +1,5 @@
-// The steps, which stand here from the last to the first: the permission for the group, the
-// session, the topics, the group's terms, the permissions for the topics, acknowledgements,
-// records.
+// The steps are: the permission for the group, the session, the topics, the group's terms, the
+// permissions for the topics, acknowledgements, records. This file has them in reverse order.
 #include "broker/listeners/kafka/shares/fetch.h"
 
 #include "broker/listeners/kafka/assigned/config_values.h"

@@ -46,8 +46,8 @@ static void on_recorded(struct broker_machine_write *write, const struct broker_
     change_end(self, kafka_coordinator_error(refusal, NULL));
 }
 
-// The record of the epoch keeps a group without topics in existence. That of a topic is not written
-// again, since its time is the age of the group.
+// Writes the epoch's record too, which keeps a group without topics in existence. A topic's record
+// is not written again, since its time gives the age of the group.
 static void topics_record(struct kafka_share_change *self, bool are_used) {
     const struct kafka_fanout *fanout = &self->fanout;
     struct broker_record *records =

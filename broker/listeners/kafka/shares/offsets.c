@@ -5,7 +5,7 @@
 #include "broker/listeners/kafka/shares/kind.h"
 #include "proto/kafka/shares.h"
 
-// The group that a request is at.
+// The group that a request is currently working on.
 struct errand {
     struct kafka_request *request;
     struct rt_bytes group;

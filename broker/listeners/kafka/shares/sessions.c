@@ -20,7 +20,8 @@ struct sessions {
     uint64_t numbers;
 };
 
-// When its connection has closed, it travels to the session and ends it.
+// A connection's claim on a session. When the connection has closed, the claim is posted to the
+// session's loop and ends the session.
 struct claim {
     struct rt_list link;
     struct rt_task travel;
@@ -81,7 +82,8 @@ static int16_t session_update(struct session *session, struct kafka_share_step *
     step->partitions = kafka_partition_set_without(all, step->forgotten, arena);
     if (step->partitions.items_count > KAFKA_SHARE_PARTITIONS_MAX)
         return PROTO_KAFKA_INVALID_REQUEST;
-    // The claim has the key again, and buffers grow by doubling.
+    // Estimates the session's memory. The claim has a second copy of the key, and buffers grow by
+    // doubling.
     size_t bytes =
         2 * (sizeof(*session) + 2 * step->key.size + step->partitions.items_count * size);
     if (bytes > session->charge.bytes &&
@@ -117,7 +119,8 @@ static void claim_free(struct claim *claim) {
     rt_free(claim);
 }
 
-// The stop of a broker is no failure of a consumer, so it does not count as a delivery.
+// Releases the consumer's leases, unless the broker is stopping: that is no failure of the
+// consumer, and must not count as a delivery.
 static void on_claim_returned(struct rt_task *task) {
     struct claim *claim = rt_container_of(task, struct claim, travel);
     struct broker_service *service = claim->server->service;

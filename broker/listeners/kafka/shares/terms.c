@@ -59,7 +59,7 @@ static void terms_keep(struct kafka_share_conn *conn, struct rt_bytes group,
     conn->terms_group = rt_arena_copy(arena, group);
 }
 
-// While the coordinator is away, the kept terms go on to count.
+// While the coordinator is unreachable, the cached terms stay in force.
 static void on_answered(struct kafka_question *question, const struct broker_refusal *refusal,
                         const void *answer) {
     struct kafka_share_terms_query *query =

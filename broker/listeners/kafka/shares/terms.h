@@ -16,7 +16,7 @@ PROTO_KAFKA_RECORD(kafka_share_terms,
     (boolean, renews),
     (boolean, reads_committed),
     (int64, start),
-    // Only these get subscriptions, so that the deletion of the group finds all.
+    // Only these topics get subscriptions, so that the deletion of the group finds all of them.
     (one_of(kafka_name_set), topics),
     (int64, born_ms, .tagged = true, .tag = 0));
 // clang-format on
@@ -28,7 +28,7 @@ struct kafka_share_terms_query {
     struct rt_bytes group;
     struct kafka_name_set topics;  // kept terms that lack one of them are asked for again
     bool is_fresh;                 // so are any
-    // Runs now or later. `terms` lives as long as the request; NULL: they are not known.
+    // Runs now or later. `terms` lives as long as the request, and is NULL if they are not known.
     void (*done)(struct kafka_request *request, const struct kafka_share_terms *terms);
 
     struct kafka_question question;  // private

@@ -243,9 +243,9 @@ void kafka_create_partitions_handle(struct kafka_request *request) {
     administration_start(self, body->topics_count);
 }
 
-// DELETE TOPICS. As in Kafka, connected clients do not prevent it. An absent topic is deleted, too,
-// which completes a deletion that was interrupted. A client that may only describe a topic learns
-// whether it exists.
+// DELETE TOPICS. As in Kafka, connected clients do not prevent a deletion. It runs for an absent
+// topic too, which completes an interrupted deletion. A client that may only describe a topic
+// learns whether it exists.
 
 static void topic_delete(struct kafka_subject *subject) {
     static const struct broker_manage_request deletion = {

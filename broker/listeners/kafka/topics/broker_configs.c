@@ -101,7 +101,8 @@ static void settings_add(struct broker_call *self) {
     number_add(self, "transactional.id.expiration.ms", settings->transactional_id_expiry_ms);
 }
 
-// Tools read these, although the config in milliseconds precedes them. They are rounded down.
+// Adds the variants in minutes and hours, rounded down. Tools read them, although the config in
+// milliseconds takes precedence.
 static void coarser_add(struct broker_call *self, const struct kafka_config *config) {
     int64_t ms = -1;
     (void)broker_log_integer_parse(config->value, &ms);  // an invalid one counts as no limit
@@ -111,7 +112,7 @@ static void coarser_add(struct broker_call *self, const struct kafka_config *con
     number_add(self, "log.retention.hours", ms < 0 ? -1 : ms / HOUR_MS);
 }
 
-// All brokers together have only what was altered.
+// The defaults for all brokers list only the configs that were altered.
 static void configs_describe(struct broker_call *self) {
     struct kafka_config_call *call = self->call;
     const struct kafka_config *defaults = topic_defaults_of(self);
@@ -147,7 +148,8 @@ static size_t index_of(struct rt_bytes broker_name) {
     return i;
 }
 
-// What cannot be set is not set, so it can be deleted. A reassignment does that with its throttles.
+// Deleting a config that cannot be set succeeds and does nothing. A reassignment deletes its
+// throttles this way.
 static rt_err changes_convert(const struct broker_call *self, struct kafka_config_change *changes,
                               size_t *count, struct rt_why *why) {
     for (size_t i = 0; i < self->call->change_count; i++) {

@@ -104,7 +104,7 @@ void kafka_cache_add(struct kafka_cached_topic *item) {
 
 // HITS
 
-// An item with former defaults is no hit. The lookup that follows replaces it.
+// An item cached with outdated namespace defaults is a miss. The lookup that follows replaces it.
 static const struct kafka_topic *cached_find(struct kafka_directory *directory,
                                              struct rt_bytes full) {
     struct broker_cached_topic *cached = broker_topic_cache_find(&directory->cache, full);

@@ -44,7 +44,7 @@ void kafka_cache_add(struct kafka_cached_topic *item);  // takes it over
 void kafka_cache_forget(struct kafka_directory *directory, struct rt_bytes full);
 
 void kafka_topic_name_hash(struct rt_bytes full, uint8_t hash[KAFKA_ID_NAME_SIZE]);
-// Completes a topic that has its name.
+// Fills in a topic whose name is already set.
 void kafka_topic_describe(struct kafka_topic *topic, const struct broker_topic_record *record,
                           const json_t *space_properties);
 bool kafka_topic_id_is_zero(const struct proto_kafka_uuid *id);

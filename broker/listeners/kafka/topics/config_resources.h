@@ -51,7 +51,8 @@ struct kafka_config {
     const char *source_name;  // its name at the source; NULL: `name`
 };
 
-// One resource of a request. A request has one call under way at a time, and its `state` is taken.
+// One resource of a request. A request has one call under way at a time, and its `state` points to
+// that call.
 struct kafka_config_call {
     struct kafka_request *request;    // its arena holds the results
     enum broker_operation operation;  // DescribeConfigs or AlterConfigs

@@ -75,7 +75,7 @@ static const struct config_row rows[] = {
     {LONG("segment.jitter.ms", "0", 0)},
     {FLAG("unclean.leader.election.enable"), .broker_name = "unclean.leader.election.enable"},
 
-    // The effect of these would be missed.
+    // These are refused, since users would miss their effect.
     {FLAG("errors.deadletterqueue.group.enable"),
      .refusal = "share groups have no dead-letter topics"},
     {INT("max.decompressed.message.bytes", "2147483639", 1, INT32_MAX),
@@ -147,8 +147,8 @@ static const char *ratio_text(double ratio, struct rt_arena *arena) {
                           exponent);
 }
 
-// Kafka shows the value that it has parsed. An invalid one, from Pulsar's admin API, stays as it
-// is.
+// Returns the value in normalized form, as Kafka shows it. An invalid one, from Pulsar's admin API,
+// stays as it is.
 static const char *shown_value(const struct config_row *row, struct rt_bytes text,
                                struct rt_arena *arena) {
     int64_t number = 0;

@@ -17,15 +17,15 @@ struct kafka_config_layers {
 // Returns KAFKA_TOPIC_CONFIGS items.
 struct kafka_config *kafka_topic_configs(const struct kafka_config_layers *layers,
                                          struct rt_arena *arena);
-// Returns the name that a config's default has among those of a broker; NULL: it has none.
+// Returns the name of the broker config that holds this config's default, or NULL if there is none.
 const char *kafka_config_broker_name(size_t index);
 const char *kafka_config_name(size_t index);
-// Returns as much of a client's name for a config as a message can repeat.
+// Returns as much of a client's config name as an error message may quote.
 const char *kafka_config_name_quote(struct rt_bytes name, struct rt_arena *arena);
 
 // Puts the properties that the changes set into `patch`, and JSON's null for those that they
-// remove. `properties` are the present ones. They and those of the namespace may be NULL.
-// RT_EINVAL: `why` is for the client.
+// remove. `properties` are the present ones; they and `space_properties` may be NULL. On RT_EINVAL,
+// `why` has a text for the client.
 rt_err kafka_configs_patch(const json_t *space_properties, const json_t *properties,
                            const struct kafka_config_change *changes, size_t count, json_t *patch,
                            struct rt_why *why);

@@ -8,7 +8,7 @@
 struct configs_request {
     struct kafka_config_call call;  // first: see kafka_config_call_of
     struct kafka_sequence sequence;
-    // For both ways to alter.
+    // Used by both AlterConfigs and IncrementalAlterConfigs.
     const struct proto_kafka_incremental_alter_configs_request_resource *resources;
     struct proto_kafka_alter_configs_response_resource *results;
     const bool *duplicates;

@@ -41,7 +41,8 @@ struct kafka_search {
 
 static void search_advance(struct kafka_search *search);
 
-// While the metadata service is away, cached topics are answered without a wait for the others.
+// Whether uncached topics can be read. While the metadata service is away, cached topics are
+// answered without waiting for the others.
 static bool can_read(const struct kafka_search *search) {
     return !kafka_directory_of(search->server)->cache.is_closed &&
            !broker_service_lacks_metadata(search->server->service);
@@ -127,7 +128,7 @@ int kafka_topic_keys_compare(const void *a, const void *b) {
     return rt_bytes_compare(x->name, y->name);
 }
 
-// Escaped names have another order than Kafka's.
+// Escaped names sort differently from Kafka's names.
 static void keys_make(struct kafka_search *search, const struct rt_bytes *locals, size_t count) {
     struct kafka_lookup *lookup = search->lookup;
     struct kafka_topic_key *keys = rt_arena_zero(lookup->arena, count + 1, sizeof(*keys));

@@ -38,9 +38,9 @@ struct rt_bytes kafka_topic_name(const struct kafka_topic *topic, struct rt_aren
 struct broker_name kafka_topic_partition_name(const struct kafka_topic *topic, uint32_t partition,
                                               struct rt_arena *arena);
 
-// Return an existing topic from the cache, valid until the caller returns to the loop. NULL says
-// nothing, and neither does a partition beyond `partitions`: use a lookup then. `space` is
-// "tenant/namespace", and `name` is as the client gave it.
+// Both return an existing topic from the cache, valid until the caller returns to the loop. NULL
+// does not mean that the topic is absent, nor is a partition beyond `partitions` known to be: use a
+// lookup then. `space` is "tenant/namespace", and `name` is as the client gave it.
 const struct kafka_topic *kafka_directory_peek(struct kafka_server *server, const char *space,
                                                struct rt_bytes name);
 const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, const char *space,
@@ -48,14 +48,16 @@ const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, c
 
 struct kafka_topic_key {
     struct rt_bytes name;  // as the client gave it; `data` NULL: the topic of `space` with `id`
-    // With a name, zero or the id that the caller expects. The cache is not believed if it has
-    // another id, or fewer than `partitions_min` partitions. The caller compares the result.
+    // If the key has a name, this is zero or the id that the caller expects. The cache is bypassed
+    // if it has another id, or fewer than `partitions_min` partitions. The caller compares the
+    // result.
     struct proto_kafka_uuid id;
     uint32_t partitions_min;
 };
 int kafka_topic_keys_compare(const void *a, const void *b);  // by name, for qsort
 
-// Owned by the caller, and zeroed but for its inputs, which are borrowed until `done`.
+// Owned by the caller, who sets the inputs and zeroes the rest. The inputs are borrowed until
+// `done`.
 struct kafka_lookup {
     const char *space;
     const struct kafka_topic_key *keys;

@@ -55,8 +55,8 @@ const bool *kafka_duplicates(const struct rt_bytes *keys, size_t count,
 uint32_t kafka_default_partitions(const struct kafka_server *server,
                                   const struct broker_defaults_query *defaults);
 size_t kafka_default_message_bytes(const struct kafka_server *server);
-// RT_EINVAL: `patch` changes max.message.bytes to more than the broker can store. `present` may be
-// NULL.
+// Fails with RT_EINVAL if `patch` changes max.message.bytes to more than the broker can store.
+// `present` may be NULL.
 rt_err kafka_message_bytes_check(const struct kafka_server *server, const json_t *patch,
                                  const json_t *present, struct rt_why *why);
 // Returns the properties that every new topic has.
@@ -64,7 +64,7 @@ json_t *kafka_new_topic_properties(const struct kafka_server *server);
 int16_t kafka_error_of_manage(enum broker_manage_error error);
 struct rt_bytes kafka_message_copy(struct kafka_request *request, const char *message);  // or NULL
 
-// The items of a request, one after the other and each in a later turn. Then it is answered.
+// Processes the items of a request one after the other, each in a later turn, and then answers it.
 enum { KAFKA_SEQUENCE_MAX = 10000 };
 struct kafka_sequence {
     struct kafka_request *request;

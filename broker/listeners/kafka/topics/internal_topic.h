@@ -4,17 +4,17 @@
 
 #include "broker/listeners/kafka/topics/cache.h"
 
-// For a topic that has its name and is not stored: completes it if it is __consumer_offsets. It is
+// Fills in a topic that has its name and is not stored, if it is __consumer_offsets. That topic is
 // undecided while the number of coordinators is not known.
 void kafka_internal_topic_describe(const struct kafka_server *server, struct kafka_topic *topic);
 json_t *kafka_internal_topic_properties(void);  // with its configs
-// Returns ascending names with that of __consumer_offsets among them, if it can be described.
+// Returns the sorted names with __consumer_offsets inserted, if that topic can be described.
 const struct rt_bytes *kafka_internal_topic_insert(const struct kafka_server *server,
                                                    const struct rt_bytes *locals, size_t *count,
                                                    struct rt_arena *arena);
 
-// A loop learns the number of coordinators within seconds of its start. A lookup that comes earlier
-// has it read. Starts zeroed.
+// A loop learns the number of coordinators within seconds of its start. An earlier lookup uses this
+// struct to read the number. Starts zeroed.
 struct kafka_count_wait {
     void (*done)(struct kafka_count_wait *wait);
     struct kafka_count_call *call;  // private from here

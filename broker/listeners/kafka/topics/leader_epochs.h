@@ -9,13 +9,14 @@
 #include "broker/listeners/kafka/core/request.h"
 #include "broker/service/survey.h"
 
-// Returns the leader epoch for the `epoch` of a broker_location, or -1 for 0. It never falls when
-// that rises, but large neighbours share one. It also rises with the time of the last recovery.
+// Returns the leader epoch for the `epoch` of a broker_location, or -1 for 0. The result never
+// falls as `owner_epoch` rises, but large adjacent values share one. It also rises with the time of
+// the last recovery.
 int32_t kafka_leader_epoch_at(int64_t owner_epoch, int64_t recovered_ms);
 int32_t kafka_leader_epoch(const struct kafka_server *server, int64_t owner_epoch);
 
-// Notes a Metadata request. Returns whether its response names no epochs, which makes the client
-// forget those it knows.
+// Called for each Metadata request. Returns whether its response must omit epochs, which makes the
+// client forget those it knows.
 bool kafka_leader_epochs_are_withheld(struct kafka_conn *conn);
 
 // Compares the epochs that a request names with those of this broker. Lives in the request's arena.

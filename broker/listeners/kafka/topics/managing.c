@@ -1,4 +1,4 @@
-// Between Kafka's requests and those of broker/service/manage.
+// Translates between Kafka's requests and those of broker/service/manage.
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/service/topic_cache.h"
 #include "proto/kafka/errors.h"

@@ -16,8 +16,8 @@ struct metadata_call {
     struct kafka_view view;
     const struct kafka_nodes *nodes;
     bool withholds_epochs;
-    // Of the operations that the client has asked for: the cluster's, then those of each topic
-    // without an error.
+    // The verdicts for the authorized operations that the client has asked for: the cluster's, then
+    // those of each topic without an error.
     const enum kafka_verdict *verdicts;
     size_t at, creations;  // the topic that is being created, and how many were
     struct broker_defaults_query defaults;
@@ -62,7 +62,8 @@ static bool lacks_leader(const struct proto_kafka_metadata_response *response) {
     return false;
 }
 
-// Owners go on serving while the metadata service is away, so clients must not forget them.
+// Disconnects instead of reporting no leader while the metadata service is away: owners go on
+// serving, so clients must not forget them.
 static void response_send(struct kafka_request *request) {
     if (broker_service_lacks_metadata(request->server->service) && lacks_leader(request->response))
         return kafka_request_disconnect(request,
@@ -159,7 +160,7 @@ static void creation_end(struct metadata_call *call, int16_t error) {
     next_topic_create(call);
 }
 
-// A topic that could not be created, and is absent, is being deleted.
+// If the topic could not be created and is still absent, it is being deleted.
 static void on_created_found(struct kafka_lookup *lookup) {
     struct metadata_call *call = rt_container_of(lookup, struct metadata_call, created);
     enum kafka_presence presence = lookup->topics[0].presence;

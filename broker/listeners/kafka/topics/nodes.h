@@ -25,8 +25,9 @@ struct kafka_nodes {
 typedef void kafka_nodes_fn(struct kafka_request *request, const struct kafka_nodes *nodes);
 // `done` is called once in a later turn, after a few seconds at most.
 void kafka_request_find_nodes(struct kafka_request *request, kafka_nodes_fn *done);
-// `location` is the result of an owner query with the listener KAFKA_LISTENER. NULL: that broker is
-// not among the nodes, and the client has to ask again.
+// Returns the node at `location`, which is the result of an owner query with the listener
+// KAFKA_LISTENER. Returns NULL if that broker is not among the nodes; the client then has to ask
+// again.
 const struct kafka_node *kafka_node_at(const struct kafka_nodes *nodes,
                                        const struct broker_location *location);
 

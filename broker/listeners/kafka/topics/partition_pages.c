@@ -76,7 +76,7 @@ static void on_operations(struct kafka_request *request, const enum kafka_verdic
 
 // CUTTING THE PAGE
 
-// Adds as many partitions as `room` permits, and sets the next cursor if it has run out.
+// Adds at most `*room` partitions, and sets the next cursor if that limit is reached.
 static void topic_add(struct kafka_view *view, size_t at, struct rt_bytes name, size_t *room) {
     struct rt_arena *arena = &view->request->arena;
     const struct proto_kafka_describe_topic_partitions_request *body = view->request->body;
@@ -142,7 +142,7 @@ static void on_found(struct kafka_view *view) {
 
 // STARTING
 
-// Takes each name from the cursor on once.
+// Makes the lookup's keys: the requested names from the cursor on, sorted and without duplicates.
 static void keys_make(struct kafka_request *request, struct kafka_lookup *lookup) {
     const struct proto_kafka_describe_topic_partitions_request *body = request->body;
     struct kafka_topic_key *keys =

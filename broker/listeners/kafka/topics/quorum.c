@@ -1,6 +1,6 @@
 // DescribeQuorum. The voters are the metadata servers, numbered from 0 in the order of
-// metadataStoreUrl, and their offsets are zxids. The requests of a loop share a survey, so clients
-// cannot make the broker flood these servers with connections.
+// metadataStoreUrl, and their offsets are zxids. The requests of a loop share one fan-out query, so
+// clients cannot make the broker flood these servers with connections.
 #include <stdlib.h>
 
 #include "broker/listeners/kafka/topics/handlers.h"
@@ -46,7 +46,8 @@ static void quorum_describe(struct kafka_request *request, struct kafka_quorum *
     kafka_request_answer(request);
 }
 
-// A former leader may not have noticed its successor, which has the higher zxid.
+// If several servers claim to lead, the highest zxid wins: a former leader may not have noticed its
+// successor.
 static void voters_take(struct kafka_quorum *quorum, const json_t *servers) {
     int64_t leader_zxid = UNKNOWN;
     quorum->leader = UNKNOWN;

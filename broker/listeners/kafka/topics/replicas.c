@@ -39,8 +39,9 @@ void kafka_factor_put(json_t *properties, int64_t factor) {
     json_object_set_new(properties, BROKER_LOG_REPLICAS, json_sprintf("%" PRId64, factor));
 }
 
-// ALTER PARTITION REASSIGNMENTS. A topic has one factor, and the load manager chooses its brokers.
-// So a reassignment has to name all partitions, and only its number of replicas counts.
+// ALTER PARTITION REASSIGNMENTS. A topic has one replication factor, and the load manager chooses
+// its brokers. So a reassignment has to name all partitions, and only its number of replicas
+// counts.
 
 struct reassignment {
     struct kafka_sequence sequence;
@@ -146,7 +147,8 @@ void kafka_alter_reassignments_handle(struct kafka_request *request) {
                             on_altering_verdict);
 }
 
-// A new factor holds for new ledgers, so no partition is ever being copied.
+// Lists no reassignment: a new factor applies only to new ledgers, so no partition is ever being
+// copied.
 static void on_listing_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
     struct proto_kafka_list_partition_reassignments_response *response = request->response;
     response->error_code = kafka_cluster_verdict_error(*verdict);

@@ -14,7 +14,7 @@ int32_t *kafka_replicas_list(const struct kafka_nodes *nodes, const struct kafka
 // How many of these replicas of a partition with a leader are in sync: at most one per writable
 // bookie, and at least the leader.
 size_t kafka_replicas_in_sync(const struct kafka_request *request, size_t count);
-// Returns false after ending the work on the topic.
+// Checks a replication factor. If it is refused, ends the work on the topic and returns false.
 bool kafka_factor_check(struct kafka_subject *subject, int64_t factor);
 void kafka_factor_put(json_t *properties, int64_t factor);
 

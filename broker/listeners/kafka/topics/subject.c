@@ -122,7 +122,8 @@ bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch
 
 // MANAGING
 
-// The client's next request must see the change, and the cache's watch may be slower.
+// Drops the topic from the cache after a change: the client's next request must see it, and the
+// cache's watch may be slower.
 static void on_managed(struct broker_manage_request *managing) {
     struct kafka_subject *subject = rt_container_of(managing, struct kafka_subject, managing);
     if (managing->action != BROKER_MANAGE_READ_POLICIES)

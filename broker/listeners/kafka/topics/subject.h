@@ -19,7 +19,7 @@ struct kafka_subject {
     void (*ended)(struct kafka_subject *subject, int16_t error, const char *message);
 
     struct broker_access access;  // for each topic, without the topic
-    // Checked with it unless it is zeroed, for `is_also_permitted`.
+    // A second access to check, unless it is zeroed. Its result is `is_also_permitted`.
     struct broker_access also;
     bool audits;  // a change goes to the audit log
 
@@ -39,12 +39,13 @@ void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
                         kafka_subject_fn *next);
 // Returns false after ending the work, if the topic is absent.
 bool kafka_subject_require(struct kafka_subject *subject);
-// `managing` needs neither its topic nor its `done`.
+// Runs `managing` on the topic. The caller need not set its `topic` or `done`.
 void kafka_subject_manage(struct kafka_subject *subject,
                           const struct broker_manage_request *managing, kafka_subject_fn *next);
-// They have the defaults of configs. Valid during this turn; may be NULL.
+// Returns the namespace's properties, which hold the defaults of configs, or NULL. Valid during
+// this turn.
 const json_t *kafka_subject_space_properties(const struct kafka_subject *subject);
-// Returns KAFKA_TOPIC_CONFIGS items, by `properties`.
+// Returns the topic's KAFKA_TOPIC_CONFIGS configs, derived from `properties`.
 struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject);
 // Returns false after ending the work, if `patch` changes max.message.bytes to more than the broker
 // can store. `present` may be NULL.

@@ -2,7 +2,8 @@
 
 #include <inttypes.h>
 
-// Kafka has the same rules. `unit` ends the names of both configs.
+// Checks the local retention against the total one, by Kafka's rules. `unit` is the suffix of both
+// config names.
 static rt_err local_check(const struct broker_log_configs *configs, const char *unit, int64_t local,
                           int64_t whole, struct rt_why *why) {
     if (local == BROKER_LOG_UNSET || local == whole) return RT_OK;

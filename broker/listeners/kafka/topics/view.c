@@ -35,7 +35,8 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
         enum kafka_verdict verdict = topic->name.full.size ? *verdicts++ : KAFKA_PERMITTED;
         view->errors[i] = error_of(topic, verdict);
         if (!view->errors[i]) partitions += topic->partitions;
-        // Clients take a topic that a list lacks, or has without partitions, for deleted.
+        // One undecided topic makes the whole list undecided: clients take a topic that is missing
+        // from it, or has no partitions, for deleted.
         lookup->is_list_undecided |=
             lookup->lists && view->errors[i] == PROTO_KAFKA_LEADER_NOT_AVAILABLE;
     }

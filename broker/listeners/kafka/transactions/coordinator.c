@@ -93,7 +93,8 @@ static void unused_expire(struct kafka_txn_ids *ids) {
     }
 }
 
-// An id with an open transaction expires after the time-out.
+// Expires the ids from before the namespace's deletion. One with an open transaction expires only
+// after that has timed out.
 static void former_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
     uint64_t end_ms = broker_space_end_ms(ids->server->service, space->name);
     unsigned count = 0;

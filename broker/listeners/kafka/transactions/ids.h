@@ -11,7 +11,8 @@
 
 #define KAFKA_TXN_TOPIC "persistent://pulsar/system/__kafka_producers"
 
-// A namespace whose ids take more memory in one machine gets no new ids and members there.
+// A namespace whose ids take more memory than this in one machine gets no new ids and members
+// there.
 enum { KAFKA_TXN_SPACE_BYTES_MAX = 64 << 20 };
 
 struct kafka_txn_space {
@@ -49,8 +50,9 @@ static inline struct rt_bytes kafka_txn_id_key(const struct kafka_txn_id *id) {
     return RT_BYTES(id->key, id->hh.keylen);
 }
 struct rt_bytes kafka_txn_id_name(const struct kafka_txn_id *id);
-// Whether its producer is of a namespace that was deleted at this time (service/space_end.h). A
-// transaction that times out afterwards changes the record, but not its beginning.
+// Whether the id's producer belongs to a namespace that was deleted at `end_ms`
+// (service/space_end.h). A transaction that times out afterwards changes the record, but not its
+// `began_ms`.
 static inline bool kafka_txn_id_is_former(const struct kafka_txn_id *id, uint64_t end_ms) {
     const struct kafka_txn_record *record = &id->state.record;
     return end_ms && (record->began_ms ? record->began_ms : record->changed_ms) <= end_ms;

@@ -42,7 +42,8 @@ struct kafka_txn_work {
     size_t told;  // groups
     struct broker_machine_write write;
 
-    // The end in Pulsar runs beside the changes, because it waits for one: that of the outcome.
+    // The call that ends the transaction in Pulsar. It runs outside the queue of changes, because
+    // it waits for the change that stores the outcome.
     struct service_txn_call ending;
     bool is_ending, ending_commits;
     uint64_t next_ending_ns;
@@ -92,7 +93,8 @@ static void on_stored(struct broker_machine_write *write, const struct broker_re
     change_end(work, kafka_coordinator_error(refusal, NULL));
 }
 
-// For an answer nothing is stored; the append only proves that this broker has the machine.
+// For KAFKA_EFFECT_ANSWER nothing is stored; the append only proves that this broker still owns the
+// machine.
 static void change_store(struct kafka_txn_work *work) {
     enum kafka_txn_effect effect = work->decision.effect;
     struct rt_buf value = {0};
@@ -109,7 +111,7 @@ static void change_store(struct kafka_txn_work *work) {
                                            : PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
 }
 
-// Kafka's responses have no room for the reason.
+// Refuses the change and logs why, since Kafka's responses have no field for the reason.
 static void change_refuse(struct kafka_txn_work *work, const char *why) {
     if (rt_log_allows(&work->ids->server->log_limit, "kafka"))
         rt_log_warn("kafka", "a transactional producer was refused namespace=%s why=\"%s\"",
@@ -133,7 +135,8 @@ static bool adds_partitions_for(const struct kafka_txn_input *input,
            !kafka_txn_member_is_group(input->members.items[0], NULL);
 }
 
-// With version 2 each partition asks by itself, so all that wait are added by one change.
+// With protocol version 2 each partition asks to be added separately, so one change adds all that
+// are waiting.
 static struct kafka_txn_members waiting_partitions(struct kafka_txn_work *work) {
     const struct kafka_txn_input *own = &work->current->job.input;
     struct kafka_txn_members all = own->members, next = work->decision.next.members;
@@ -193,7 +196,8 @@ static void on_told(struct broker_remote_call *call, const struct broker_refusal
     groups_tell(work);
 }
 
-// Groups are sorted before partitions.
+// Tells the next group the outcome. Groups are sorted before partitions, so the first partition
+// ends this step.
 static void groups_tell(struct kafka_txn_work *work) {
     const struct kafka_txn_record *record = &work->id->state.record;
     struct rt_bytes group;
@@ -205,7 +209,8 @@ static void groups_tell(struct kafka_txn_work *work) {
                               work->current->job.input.commits, &work->telling);
 }
 
-// Ids that exist go on working when new ones have filled the namespace or the tenant's share.
+// Existing ids get higher limits, so that they go on working when new ones have filled the
+// namespace or the tenant's share.
 static bool space_has_room(const struct kafka_txn_space *space, bool is_new) {
     size_t factor = is_new ? 1 : 2;
     bool fits = is_new ? rt_budget_admits(space->budget, 0)
@@ -242,7 +247,8 @@ static bool has_to_end(const struct kafka_txn_ids *ids, const struct kafka_txn_s
     return state->is_committing || is_overdue(ids, &state->record);
 }
 
-// The coordinator has lost its log, or has told the outcome to a broker that has no machines.
+// Assumes an outcome when Pulsar's coordinator has lost its log, or has told the outcome to a
+// broker that has no machines.
 static void outcome_assume(struct kafka_txn_work *work, bool commits) {
     const struct broker_txn_id txn = work->id->state.record.txn;
     const struct kafka_txn_job job = {

@@ -19,7 +19,7 @@ struct kafka_txn_job {
 // The job is copied. So are its role and a single member.
 void kafka_txn_job_start(struct kafka_txn_ids *ids, struct rt_bytes key,
                          const struct kafka_txn_job *job);
-// Goes on with the end of a transaction that is aborting or long past its time-out.
+// Continues to end a transaction that is aborting or long past its time-out.
 void kafka_txn_jobs_resume(struct kafka_txn_ids *ids, struct kafka_txn_id *id);
 // The machine closes.
 void kafka_txn_jobs_drop(struct kafka_txn_ids *ids);

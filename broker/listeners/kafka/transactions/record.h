@@ -11,7 +11,7 @@
 
 enum { KAFKA_TXN_MEMBERS_MAX = 20000, KAFKA_TXN_MEMBER_BYTES_MAX = 1536 << 10 };
 
-// The numbers are stored.
+// These values are stored, so they must not change.
 enum kafka_txn_status {
     KAFKA_STATUS_EMPTY,
     KAFKA_STATUS_OPEN,
@@ -20,7 +20,7 @@ enum kafka_txn_status {
     KAFKA_STATUS_ABORTED
 };
 
-// What takes part in a transaction: full names of partitions, and names of groups behind a prefix.
+// The participants of a transaction: full names of partitions, and names of groups with a prefix.
 struct kafka_txn_members {
     struct rt_bytes *items;  // ascending, each once
     size_t count;
@@ -46,7 +46,7 @@ static inline bool kafka_txn_lacks_outcome(const struct kafka_txn_record *record
 }
 
 void kafka_txn_record_encode(const struct kafka_txn_record *record, struct rt_buf *out);
-// The members are copied into the arena. RT_ECORRUPT.
+// The members are copied into the arena. Fails with RT_ECORRUPT if the bytes are invalid.
 rt_err kafka_txn_record_decode(struct rt_bytes bytes, struct rt_arena *arena,
                                struct kafka_txn_record *record);
 

@@ -277,7 +277,7 @@ static void on_group_verdict(struct kafka_request *request, const enum kafka_ver
     job_submit(request->state);
 }
 
-// A group that cannot exist could never confirm the end of the transaction.
+// Refuses an invalid group name, since such a group could never confirm the end of the transaction.
 static void offsets_permitted(struct exchange *self) {
     struct kafka_request *request = self->request;
     const struct proto_kafka_add_offsets_to_txn_request *body = request->body;

@@ -31,7 +31,8 @@ static int16_t producer_check(const struct kafka_txn_state *state,
     return is_same(given, state->record.producer) ? 0 : PROTO_KAFKA_PRODUCER_FENCED;
 }
 
-// `former` may ask for the new epoch, which clients do after they have given their transaction up.
+// Raises the epoch. `former` may still ask for the new one, as clients do after giving up their
+// transaction.
 static void producer_fence(struct kafka_txn_record *record, struct kafka_txn_producer former) {
     record->producer.epoch++;
     record->former = record->producer.epoch < EPOCH_END ? former : no_producer;
@@ -64,8 +65,8 @@ static bool is_ending(const struct kafka_txn_state *state) {
     return state->record.status != KAFKA_STATUS_EMPTY && !state->is_settled;
 }
 
-// A producer that names its id and epoch wants to go on with the next epoch. Any other is new, and
-// replaces the present one.
+// A producer that names its id and epoch wants to continue with the next epoch. One that names none
+// is new, and replaces the present producer.
 static struct kafka_txn_decision init_decide(const struct kafka_txn_state *state,
                                              const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
@@ -98,8 +99,8 @@ static struct kafka_txn_decision add_decide(const struct kafka_txn_state *state,
     return fits ? join : answer(PROTO_KAFKA_POLICY_VIOLATION);
 }
 
-// The end that gave the producer its present epoch comes again. Version 1 learns so of a commit,
-// too: Flink repeats one from a new process.
+// Decides a repeat of the EndTxn that gave the producer its present epoch. With version 1 a
+// repeated commit succeeds too, since Flink repeats one from a new process.
 static struct kafka_txn_decision repeated_end_decide(const struct kafka_txn_state *state,
                                                      const struct kafka_txn_input *input) {
     enum kafka_txn_status status = state->record.status;
@@ -110,8 +111,9 @@ static struct kafka_txn_decision repeated_end_decide(const struct kafka_txn_stat
     return answer(input->commits ? PROTO_KAFKA_PRODUCER_FENCED : PROTO_KAFKA_INVALID_TXN_STATE);
 }
 
-// Version 2 may abort without a transaction, since it cannot know whether a batch has opened one.
-// A commit has kept its epoch if the coordinator moved before the outcome.
+// Decides an EndTxn while no transaction is open. A version 2 client may abort then, since it
+// cannot know whether a batch has opened one. A commit has kept its epoch if the coordinator moved
+// before the outcome.
 static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *state,
                                                  const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;
@@ -125,8 +127,8 @@ static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *s
     return renewal;
 }
 
-// The request to abort is stored, because it tells the outcome from a time-out. A commit renews the
-// epoch with its outcome, and so costs no further record.
+// An abort request is stored, so that its outcome can be told apart from a time-out. A commit
+// renews the epoch together with its outcome, and so needs no extra record.
 static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input) {
     if (state->exists && input->producer.id >= 0 && is_same(input->producer, state->record.former))
@@ -142,7 +144,8 @@ static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
     return end;
 }
 
-// A group drops its pending offsets after a refusal, so none is given while they may yet commit.
+// Waits while the outcome is open: after a refusal a group drops its pending offsets, which may yet
+// commit.
 static struct kafka_txn_decision check_decide(const struct kafka_txn_state *state,
                                               const struct kafka_txn_input *input) {
     if (kafka_txn_lacks_outcome(&state->record) && is_ending(state)) return waits;
@@ -152,7 +155,8 @@ static struct kafka_txn_decision check_decide(const struct kafka_txn_state *stat
     return answer(error);
 }
 
-// A producer that does not know of an abort would send the rest of its transaction as a new one.
+// An abort that the producer has not asked for fences it. It would otherwise send the rest of its
+// transaction as a new one.
 static struct kafka_txn_decision outcome_decide(const struct kafka_txn_state *state,
                                                 const struct kafka_txn_input *input) {
     const struct kafka_txn_record *record = &state->record;

@@ -42,8 +42,8 @@ static inline void mqtt_usage_remove(struct mqtt_usage *usage, size_t bytes) {
     mqtt_usage_set(usage, usage->bytes - bytes);
 }
 
-// Changes what the caller holds of the tenant's limit of stored bytes, from `*held` to `bytes`.
-// That has to be 0 before the usage closes.
+// Changes the caller's charge against the tenant's limit of stored bytes from `*held` to `bytes`.
+// The charge must be 0 before the usage closes.
 static inline void mqtt_storage_hold(const struct mqtt_usage *usage, uint64_t *held,
                                      uint64_t bytes) {
     if (bytes != *held)
@@ -51,8 +51,8 @@ static inline void mqtt_storage_hold(const struct mqtt_usage *usage, uint64_t *h
     *held = bytes;
 }
 
-// RESERVES. One kind of use, such as sessions, has room for what its share is assured of
-// (runtime/budget_reserve.h), so that it goes on when its tenant has filled the share with
+// RESERVES. One kind of use, such as sessions, always gets the memory that its share guarantees
+// (runtime/budget_reserve.h), so that it keeps working when its tenant has filled the share with
 // something else. `parts` is the number of shards or loops that divide this reserve.
 
 size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts);

@@ -62,7 +62,7 @@ struct proto_mqtt_delivery mqtt_message_delivery(const struct mqtt_message *mess
 uint64_t mqtt_message_deadline_ms(const struct mqtt_message *message) {
     if (!message->expires || !message->published_ms) return UINT64_MAX;
     uint64_t life_ms = (uint64_t)(message->expiry_s ? message->expiry_s : 1) * MS_PER_S;
-    // A Pulsar producer chooses its publish time.
+    // Guards against overflow, since a Pulsar producer chooses its own publish time.
     return message->published_ms > UINT64_MAX - life_ms ? UINT64_MAX
                                                         : message->published_ms + life_ms;
 }

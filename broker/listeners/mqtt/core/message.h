@@ -1,4 +1,4 @@
-// An application message, as fronts, shards and their logs pass it on. No I/O.
+// An application message, as gateways, shards and their logs pass it on. No I/O.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_MESSAGE_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_CORE_MESSAGE_H
 
@@ -15,7 +15,7 @@ struct mqtt_message {
     struct rt_bytes properties;
     struct rt_bytes client, role;  // of the publisher; empty: none
     // The full name of the data topic from which it was read, or MQTT_DEFAULT_ORIGIN for the
-    // default topic. Empty: it is not stored yet, or release 0.3 has copied it.
+    // default topic. Empty if the message is not stored yet, or was copied by release 0.3.
     struct rt_bytes origin;
     uint64_t published_ms;   // wall clock; 0 in a will until it is due
     uint64_t will_since_ms;  // of a retained will: when its connection began; else 0
@@ -36,23 +36,24 @@ struct proto_mqtt_delivery mqtt_message_delivery(const struct mqtt_message *mess
 
 // EXPIRY
 
-// The first time at which the message has expired. UINT64_MAX: never, or it is not published yet.
-// The interval 0 counts as one second, so that such a message reaches connected subscribers.
+// Returns the first time at which the message is expired, or UINT64_MAX if it never expires or is
+// not published yet. The interval 0 counts as one second, so that such a message reaches connected
+// subscribers.
 uint64_t mqtt_message_deadline_ms(const struct mqtt_message *message);
 bool mqtt_message_has_expired(const struct mqtt_message *message, uint64_t now_ms);
-// The interval less the whole seconds that the message has waited, and at least 0.
+// Returns the expiry interval minus the whole seconds that the message has waited, but at least 0.
 uint32_t mqtt_message_remaining_s(const struct mqtt_message *message, uint64_t now_ms);
 
-// ENCODING for links and logs. The encoded message knows its length, and the payload is its end.
+// ENCODING for links and logs. An encoded message includes its length, and ends with the payload.
 
 size_t mqtt_message_size(const struct mqtt_message *message);
 void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message);
 // Borrows from the reader's bytes. Fails the reader if lengths or flags are wrong. Name and
 // properties are not checked again.
 void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message);
-// The same for bytes that are exactly one message. Returns false if they are not.
+// Like mqtt_message_read, for bytes that are exactly one message. Returns false if they are not.
 bool mqtt_message_decode(struct rt_bytes bytes, struct mqtt_message *message);
-// The same for bytes that this process has written or has decoded before.
+// Like mqtt_message_decode, for bytes that this process has written or has decoded before.
 struct mqtt_message mqtt_message_at(struct rt_bytes bytes);
 
 #endif

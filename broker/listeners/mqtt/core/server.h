@@ -31,7 +31,7 @@ struct mqtt_server {
     struct mqtt_endpoint_watch *endpoint_watches;
 };
 
-// One atomic addition, so a fast path adds once for a batch. Only a gauge may fall.
+// Costs one atomic addition, so a fast path should call it once per batch. Only a gauge may fall.
 static inline void mqtt_count(const struct mqtt_server *server, enum mqtt_statistic statistic,
                               int64_t more) {
     if (server->listener) broker_listener_count(server->listener, statistic, more);

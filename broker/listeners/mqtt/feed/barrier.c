@@ -64,7 +64,7 @@ void mqtt_barriers_init(struct mqtt_feed *feed) {
     rt_flush_init(&feed->completion, due_complete, "mqtt.barriers");
 }
 
-// The parts that wait have closed before the feed.
+// The features that wait for barriers have closed before the feed.
 void mqtt_barriers_fini(struct mqtt_feed *feed) {
     assert(rt_list_is_empty(&feed->early) && rt_list_is_empty(&feed->waiting));
     assert(rt_list_is_empty(&feed->due));
@@ -205,7 +205,8 @@ bool mqtt_feed_has_reached(const struct mqtt_feed *feed, struct rt_bytes positio
     return !unreached_next(feed, &r, &tap);
 }
 
-// A barrier passes all that the other shard was offered, and also ends if its positions are wrong.
+// Uses a barrier, which covers all that the other shard was offered, and completes even if the
+// positions are wrong.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done) {
     struct mqtt_barrier *barrier = barrier_new(feed, wait, done);

@@ -1,5 +1,5 @@
-// A call is a reminder without a topic. The digest of the rules (be32)
-// follows, and then the name and number of each retired partition.
+// A catch-up call is encoded as a reminder without a topic, followed by the digest of the rules
+// (be32), and then the name and number of each retired partition.
 #include "broker/listeners/mqtt/feed/catch_up.h"
 
 #include <assert.h>
@@ -46,7 +46,8 @@ static void call_send(struct rt_timer *timer) {
     mqtt_shard_call(call->catch_up->shards, shard_of(call), MQTT_PART_FEED, &call->remote);
 }
 
-// A shard that has missed short-lived rules does not know their topics yet.
+// Lists the retired partitions, since a shard that has missed short-lived rules does not know their
+// topics yet.
 static void call_encode(struct mqtt_catch_up *self) {
     struct rt_writer w = rt_writer_into(&self->bytes);
     mqtt_text_write(&w, self->space);
@@ -120,7 +121,7 @@ static void answering_free(struct answering *self) {
     rt_free(self);
 }
 
-// A former owner of the shard must not answer, so the answer follows a write to the log.
+// Replies only after a write to the log, so that a former owner of the shard cannot reply.
 static void confirm(struct mqtt_shard *shard, struct broker_remote_request *request) {
     mqtt_shard_touch(shard);
     mqtt_shard_answer(shard, request, RT_BYTES(NULL, 0));
@@ -130,7 +131,8 @@ static bool has_passed(const struct mqtt_tap *tap, struct mqtt_position end) {
     return !tap || tap->is_dormant || mqtt_position_compare(end, tap->goal.reached_end) <= 0;
 }
 
-// Transactions in a topic that only Pulsar's clients write to hold up no device.
+// Finds the partitions in which an open transaction hides entries. Topics that only Pulsar's
+// clients write to are skipped, so that their transactions hold up no device.
 static void hidden_find(struct answering *self) {
     const struct mqtt_tap *tap = self->feed->by_source;
     self->hidden = rt_alloc_zero(HASH_CNT(sourced, tap) + 1, sizeof(*self->hidden));

@@ -19,12 +19,14 @@ struct mqtt_feed;  // the feed of one namespace for one shard; it lives as long 
 
 // Called on every loop of the listener.
 void mqtt_feeds_open_loop(struct mqtt_server *server);
-// `space` is a valid "tenant/namespace". The shard follows it from now on. Also during a replay.
+// Returns the feed of `space`, a valid "tenant/namespace", which the shard follows from now on. May
+// also be called during a replay.
 struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space);
 
 // OFFERS
 
-// The place of a message in its partition. It rises also if the topic is deleted and made again.
+// The position of a message in its partition. Positions keep rising even if the topic is deleted
+// and recreated.
 struct mqtt_position {
     int64_t ledger, entry;
     uint32_t index;  // within a batch; UINT32_MAX: behind all messages of the entry
@@ -53,15 +55,15 @@ struct mqtt_offer {
 // Receivers are called in this order. The first gets only messages with RETAIN.
 enum mqtt_feed_receiver { MQTT_FEED_RETAINED, MQTT_FEED_SESSIONS, MQTT_FEED_RECEIVERS };
 typedef void mqtt_offer_fn(struct mqtt_shard *shard, const struct mqtt_offer *offer);
-// Called in the `start` of a part.
+// Called in the `start` of a feature.
 void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver receiver,
                             mqtt_offer_fn *offer);
-// A pausable feed offers no further message until mqtt_feed_resume. Also within an offer. Other
-// shards go on. The feed pauses by itself while the shard's log is full.
+// Makes pausable feeds offer no further message until mqtt_feed_resume. May be called within an
+// offer. Other shards go on. The feed pauses by itself while the shard's log is full.
 void mqtt_feed_pause(struct mqtt_shard *shard);
 void mqtt_feed_resume(struct mqtt_shard *shard);
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable);  // false at first
-// The same for one namespace. Its messages wait in their data topics.
+// Like mqtt_feed_pause, for one namespace. Its messages wait in their data topics.
 void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked);
 
 // WAITING. A wait has no time limit and does not fail: a partition that does not answer is asked
@@ -73,10 +75,11 @@ struct mqtt_feed_wait {  // private; zeroed at first
     struct mqtt_barrier *barrier;
 };
 
-// Completes when the shard was offered every message for these filters that was acknowledged before
-// the call. The filters are valid, lack "$share/NAME/", and are borrowed for the call. Without
-// filters it waits for all messages. The namespace is ready then: its data topics keep each later
-// message for all shards. Records that `done` adds come before the next offer, also in a replay.
+// Completes when the shard has been offered every message for these filters that was acknowledged
+// before the call. The filters must be valid and lack "$share/NAME/", and are borrowed for the
+// call. Without filters it waits for all messages. The namespace is then ready: its data topics
+// keep each later message for all shards. Records that `done` adds come before the next offer, in a
+// replay too.
 void mqtt_feed_barrier(struct mqtt_feed *feed, const struct rt_bytes *filters, size_t count,
                        struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
 // `done` is not called, and the wait may be freed. Harmless if it is not under way.
@@ -87,12 +90,13 @@ void mqtt_feed_wait_abandon(struct mqtt_feed_wait *wait);
 // Appends the positions in all partitions that may have messages for `filter`.
 void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
                                 struct rt_buf *out);
-// Completes when this shard was offered all that the other one was. The bytes may be invalid.
+// Completes when this shard has been offered everything up to another shard's `positions`. The
+// bytes may be invalid.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
 bool mqtt_feed_has_reached(const struct mqtt_feed *feed,
                            struct rt_bytes positions);  // the same, now
-// Whether the message lies behind the positions, so that their shard is offered it later. False if
+// Whether the message comes after the positions, so that their shard is offered it later. False if
 // they do not name its partition.
 bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
                             struct mqtt_position position);

@@ -10,8 +10,8 @@
 enum {
     FETCH_BYTES = 2 << 20,
     FETCH_WAIT_MS = 20000,
-    // A page ends with the entry that expands it beyond this. At twice the size it ends within a
-    // batch, since a small entry may have millions of messages.
+    // A page ends with the entry that takes its expanded size beyond this. At twice the size it
+    // ends within a batch, since a small entry may have millions of messages.
     PAGE_BYTES_MAX = 4 << 20,
     TIGHT_PAGE_BYTES_MAX = 64 << 10,
     CACHED_BYTES_MAX = 8 << 20,  // of the pages of a partition that wait for slower readers
@@ -111,7 +111,8 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     return true;
 }
 
-// The first reader decodes a page, since the rules may have changed while its fetch waited.
+// A page is decoded by its first reader, not when it arrives, since the rules may have changed
+// while its fetch waited.
 static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) {
     struct mqtt_shards *shards = page->source->shards;
     struct broker_fetched *fetched = &page->fetch.fetched;

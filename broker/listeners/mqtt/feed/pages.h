@@ -58,7 +58,8 @@ struct mqtt_page_reader {
 void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *shards,
                            struct rt_bytes space, struct rt_bytes partition);
 void mqtt_page_reader_close(struct mqtt_page_reader *reader);  // harmless if it is closed
-// For other fetches from the partition, which end before the reader closes.
+// Returns the fetch place for other fetches from the partition. They must end before the reader
+// closes.
 struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader *reader);
 
 // Returns the same page until it is released, or NULL while it is being fetched. It may begin with
@@ -67,7 +68,7 @@ struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader 
 const struct mqtt_page *mqtt_page_get(struct mqtt_page_reader *reader,
                                       const struct mqtt_rules *rules, bool hurries);
 void mqtt_page_release(struct mqtt_page_reader *reader);
-// Pages that begin from now on have at least this serial number.
+// Returns the lowest serial number that a page begun from now on can have.
 uint64_t mqtt_page_next_serial(const struct mqtt_page_reader *reader);
 
 static inline struct mqtt_position mqtt_position_behind(struct proto_ml_position entry) {

@@ -1,4 +1,4 @@
-// The feed as a part of its shard: replay, images, reminders, and the view for operators.
+// The feed as a feature of its shard: replay, images, reminders, and the view for operators.
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/listeners/mqtt/rules/document.h"

@@ -35,7 +35,8 @@ static void on_created(struct broker_manage_request *request) {
     if (self && error && error != BROKER_MANAGE_EXISTS && error != BROKER_MANAGE_LIMIT) {
         creation_fail(self, request->result.why);
     } else if (self) {
-        // The limit may have been reached by this very topic, if another shard has created it.
+        // A limit is no failure yet: this very topic may have reached it, if another shard has
+        // created the topic.
         self->has_met_limit = error == BROKER_MANAGE_LIMIT;
         rt_timer_at(&self->timer, self->next_ns);
     }
@@ -43,7 +44,8 @@ static void on_created(struct broker_manage_request *request) {
     rt_free(creation);
 }
 
-// One partition keeps the order of all messages, and can grow.
+// Creates the topic with one partition, which keeps the order of all messages and lets the topic
+// grow.
 static void topic_create(struct mqtt_partitions *self) {
     struct broker_principal principal;
     self->creation = RT_NEW(struct mqtt_creation);

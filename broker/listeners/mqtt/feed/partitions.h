@@ -17,7 +17,7 @@ struct mqtt_partitions {  // zeroed at first
     bool was_missing;  // at any time
     bool lacks_room;   // It is missing because the namespace or tenant is at its limit of topics.
     struct rt_why failure;  // of the last attempt; "": none
-    // An attempt has a result, which may be the same as before.
+    // Called when an attempt has a result, which may be the same as before.
     void (*changed)(struct mqtt_partitions *partitions);
 
     struct broker_service *service;  // private from here
@@ -36,7 +36,7 @@ struct mqtt_partitions {  // zeroed at first
 bool mqtt_partitions_init(struct mqtt_partitions *partitions, struct broker_service *service,
                           struct rt_bytes topic, void (*changed)(struct mqtt_partitions *));
 void mqtt_partitions_fini(struct mqtt_partitions *partitions);
-// The state is unknown until the metadata were read again.
+// Rereads the topic's metadata. The state is unknown until that has ended.
 void mqtt_partitions_refresh(struct mqtt_partitions *partitions);
 // Whether producers may already write to partitions that the last attempt did not find.
 bool mqtt_partitions_may_be_more(const struct mqtt_partitions *partitions);

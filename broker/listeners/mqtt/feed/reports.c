@@ -1,6 +1,6 @@
-// A tap reports its stored position to the hold of its partition: at first, after a failure, and a
-// second after it has moved. If the next shard has not reported, the tap reminds it. So each shard
-// comes to follow every partition that any shard follows.
+// A tap reports its stored position to the hold of its partition: at the start, after a failure,
+// and one second after the position has moved. If the next shard has not reported, the tap reminds
+// it. So each shard comes to follow every partition that any shard follows.
 #include "broker/listeners/mqtt/feed/state.h"
 
 enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 8 };
@@ -23,7 +23,7 @@ void mqtt_tap_note_move(struct mqtt_tap *tap) {
     report_soon(tap);
 }
 
-// A topic that moves fails a few attempts, which is not worth a line.
+// Logs only after QUIET_FAILURES failures, since a topic that moves fails a few attempts.
 void mqtt_tap_note_failure(struct mqtt_tap *tap, const char *why, unsigned failures) {
     rt_buf_clear(&tap->failure);
     rt_buf_append(&tap->failure, RT_BYTES(why, strlen(why) + 1));
@@ -33,7 +33,7 @@ void mqtt_tap_note_failure(struct mqtt_tap *tap, const char *why, unsigned failu
                     tap->feed->shard->index, (const char *)tap->name.data, why);
 }
 
-// REMINDERS. The next report shows whether one has had an effect.
+// REMINDERS. Their replies are ignored: the next report shows whether one has had an effect.
 
 static void on_reminded(struct broker_remote_call *call, const struct broker_refusal *refusal,
                         struct rt_bytes answer) {
@@ -60,7 +60,8 @@ static void next_shard_remind(struct mqtt_tap *tap) {
 
 // ANSWERS
 
-// A replay takes a partition without a position for a new one, and would offer its history.
+// Whether a partition still lacks its position. The topic must not be recorded then: a replay would
+// take that partition for a new one, and offer its history.
 static bool topic_lacks_positions(const struct mqtt_feed_topic *topic) {
     for (const struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
         if (!tap->is_dormant && !tap->has_position && !tap->report.starts_at_position) return true;
@@ -73,8 +74,9 @@ static void position_record(struct mqtt_tap *tap) {
     mqtt_tap_note_move(tap);
 }
 
-// The tap neither reads nor counts as held before the next report, which follows the record of its
-// first position. So the next owner knows the hold, and what this one may have offered.
+// Records the tap's first position. The tap neither reads nor counts as held before the next
+// report, which follows that record. So the shard's next owner knows the hold, and what this owner
+// may have offered.
 static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
     struct mqtt_feed_topic *topic = tap->topic;
     tap->is_held = false;
@@ -171,8 +173,9 @@ static void report_encode(struct mqtt_tap *tap) {
     rt_arena_fini(&arena);
 }
 
-// A former owner of the shard could end a hold that its successor needs, or create one at a
-// position that its successor has passed and forgotten. So each report follows a write to the log.
+// Each report follows a write to the log, which fences a former owner of the shard. That owner
+// could otherwise end a hold that its successor needs, or create one at a position that its
+// successor has passed and forgotten.
 static void report_begin(struct rt_timer *timer) {
     struct mqtt_tap *tap = rt_container_of(timer, struct mqtt_tap, report.timer);
     struct mqtt_tap_report *report = &tap->report;
@@ -189,8 +192,8 @@ static void report_begin(struct rt_timer *timer) {
     mqtt_shard_wait(tap->feed->shard, &report->waiter, on_stored);
 }
 
-// The history of a topic that a new rule names is not sent to devices. All messages of a partition
-// that appears later are.
+// The history of a topic that a new rule names is not sent to devices, but all messages of a
+// partition that appears later are sent.
 void mqtt_tap_report_init(struct mqtt_tap *tap) {
     tap->report.starts_at_position = tap->topic->was_resolved || tap->topic->partitions.was_missing;
     rt_timer_init(&tap->report.timer, tap->feed->shard->loop, report_begin, "mqtt.feed_report");

@@ -1,5 +1,6 @@
-// The state of a shard's feeds: a feed has topics, and a topic has a tap for each partition. Each
-// of them works in a flush of its own, which the others request. Private to this folder.
+// The state of a shard's feeds: a feed has topics, and a topic has a tap (a reader) for each
+// partition. Each of the three works in a flush of its own, which the others request. Private to
+// this folder.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_STATE_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FEED_STATE_H
 
@@ -10,7 +11,7 @@
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "runtime/hash.h"
 
-// These numbers are stored. README.md has the bodies.
+// These record types are stored, so they must not change. README.md describes the bodies.
 enum { MQTT_FEED_RECORD_TOPIC = 1, MQTT_FEED_RECORD_POSITION = 2, MQTT_FEED_RECORD_END = 3 };
 
 struct mqtt_feeds {
@@ -89,8 +90,8 @@ struct mqtt_tap_goal {
     struct mqtt_position end, reached_end;
     uint64_t serial;  // a page from this one on that is at the end also reaches the goal
     bool is_probing, is_set;
-    // An open transaction hides the entries behind it from `end`. So a catch-up first probes for
-    // the end with them.
+    // The partition's end including the entries that an open transaction hides from `end`. A
+    // catch-up probes for it first.
     struct mqtt_position stored_end;
     uint64_t stored_round;  // in which it was found; 0: it is unknown
 };
@@ -104,11 +105,12 @@ struct mqtt_tap {
     uint64_t source;
     struct rt_list moved_link, stalled_link;
 
-    // The shard was offered all up to `position`. The next owner reads from behind `floor`, which
-    // lies before a batch or chunked message that is begun.
+    // The shard has been offered everything up to `position`. The next owner resumes reading after
+    // `floor`, which lies before any unfinished batch or chunked message.
     struct mqtt_position position, floor;
     bool has_position;
-    // The partition or its hold does not exist. The position stays, in case that was an error.
+    // Set if the partition or its hold does not exist. The position is kept, in case that finding
+    // was wrong.
     bool is_dormant;
     bool is_held;
     struct mqtt_tap_report report;
@@ -183,7 +185,7 @@ void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t part
 
 // catch_up.c
 
-// `r` is behind the fields of a reminder.
+// `r` is positioned after the fields of a reminder.
 void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct rt_reader *r,
                          struct broker_remote_request *request);
 void mqtt_catch_up_answers_fini(struct mqtt_feeds *feeds);

@@ -29,7 +29,7 @@ static uint64_t now_ns(const struct mqtt_tap *tap) {
 
 // OFFERING
 
-// Every shard sees each message, so only the first one counts.
+// Every shard sees each message, so only shard 0 counts the skipped ones.
 static void skipped_count(const struct mqtt_tap *tap) {
     const struct mqtt_shard *shard = tap->feed->shard;
     if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
@@ -53,7 +53,8 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_item *item,
     }
 }
 
-// A chunk that is not new is read again after a replay, for a message that ends later.
+// Adds a chunk to its message. After a replay, old chunks (`is_new` is false) are read again for a
+// message that ends later.
 static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool is_new) {
     const struct mqtt_shard *shard = tap->feed->shard;
     const struct broker_message_id id = {
@@ -99,7 +100,8 @@ void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
     }
 }
 
-// A tap that got no item is the next to go on, so that a busy one cannot starve it.
+// Puts the tap into the stalled list. One that got no item goes to the front, so that a busy tap
+// cannot starve it.
 static void stall(struct mqtt_tap *tap, bool has_taken) {
     struct rt_list *stalled = &tap->feed->feeds->stalled;
     rt_list_remove(&tap->stalled_link);
@@ -154,7 +156,7 @@ static void chunks_drop(struct mqtt_tap *tap) {
     tap->chunks = NULL;
 }
 
-// Only a tap at the end of its partition knows that the rest of a message has not come.
+// Only a tap at the end of its partition can know that the rest of a chunked message has not come.
 static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
     struct broker_message_id first;
     if (!tap->chunks || !broker_entry_decoder_oldest_chunk(tap->chunks, &first)) {
@@ -189,7 +191,8 @@ static void reading_stop(struct mqtt_tap *tap) {
     lag_note(tap, true);
 }
 
-// The report finds out whether the partition still exists, and tells a new owner the position.
+// Pauses reading and sends a report, which finds out whether the partition still exists, and tells
+// a new owner the position.
 static void reading_fail(struct mqtt_tap *tap, const char *why) {
     rt_timer_after(&tap->pause, mqtt_retry_ns(tap->failures++));
     mqtt_tap_note_failure(tap, why, tap->failures);
@@ -270,7 +273,8 @@ static void goal_find(struct mqtt_tap *tap) {
 
 // STEPS
 
-// The goal may be a position that no reader gets to, such as the beginning of an empty ledger.
+// A page at the partition's end also reaches the goal, which may be a position that no reader gets
+// to, such as the start of an empty ledger.
 static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
     bool is_throttled = !page->is_at_end && !is_after(page->last, tap->reader.after);
     if (is_after(page->last, tap->position)) tap->position = page->last;

@@ -40,7 +40,8 @@ static void topic_step(struct rt_flush *flush) {
     const struct mqtt_tap *awake = topic->taps;
     while (awake && awake->is_dormant) awake = awake->hh.next;
     if (!is_leaving || awake) return;
-    // A partition that was added since the rules changed has got a copy of the hold.
+    // Looks for partitions once more: one that was added since the rules changed has got a copy of
+    // the hold.
     if (!topic->is_swept) mqtt_partitions_refresh(&topic->partitions);
     topic->is_swept = true;
     if (topic->partitions.state == MQTT_TOPIC_UNKNOWN) return;
@@ -82,8 +83,8 @@ void mqtt_feed_topic_free(struct mqtt_feed_topic *topic) {
     rt_free(topic);
 }
 
-// A topic that the rules do not name is taken only if it is being left. Otherwise this loop's rules
-// are older than the caller's, and would skip its messages.
+// A topic that the rules do not name is added only with `is_leaving`. Otherwise this loop's rules
+// are older than the caller's, and would skip the topic's messages.
 void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
                       bool is_leaving) {
     struct mqtt_feed_topic *topic =
@@ -104,8 +105,8 @@ void mqtt_feed_topic_unuse(struct mqtt_feed_topic *topic) {
     if (--topic->uses == 0 && !topic->is_read) mqtt_topic_step_later(topic);
 }
 
-// A message that is stored before the tap knows the inherited end would count as an earlier
-// owner's, and would not be delivered with QoS 0.
+// Returns false until the tap knows the inherited end. A message stored before that would count as
+// an earlier owner's, and would not be delivered with QoS 0.
 bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition) {
     const struct mqtt_tap *tap = tap_wake(topic, partition);
     return tap->is_held && !tap->lacks_inherited;

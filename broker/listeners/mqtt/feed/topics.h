@@ -10,14 +10,14 @@
 
 struct mqtt_feed_topic;
 
-// Returns NULL until they were read. They are valid during the running callback.
+// Returns the rules, or NULL until they have been read. They are valid during the running callback.
 const struct mqtt_rules *mqtt_feed_rules(const struct mqtt_feed *feed);
 struct rt_bytes mqtt_feed_hold_name(const struct mqtt_feed *feed);
-// Whether the shard has not been at the end of a partition for a second, to which devices publish.
+// Whether the shard has lagged for over a second on a partition to which devices publish.
 bool mqtt_feed_is_behind(const struct mqtt_feed *feed);
 
 enum mqtt_feed_observer { MQTT_FEED_PUBLISHER, MQTT_FEED_GROUPS, MQTT_FEED_OBSERVERS };
-// `changed` is requested after each change of what the functions of this header return.
+// The flush `changed` is scheduled whenever a result of this header's functions changes.
 void mqtt_feed_observe(struct mqtt_feed *feed, enum mqtt_feed_observer observer,
                        struct rt_flush *changed);
 
@@ -27,7 +27,7 @@ void mqtt_feed_observe(struct mqtt_feed *feed, enum mqtt_feed_observer observer,
 // NULL if the feed does not read the topic.
 struct mqtt_feed_topic *mqtt_feed_topic_use(struct mqtt_feed *feed, struct rt_bytes name);
 void mqtt_feed_topic_unuse(struct mqtt_feed_topic *topic);
-// Whether the partition keeps new messages for all shards. If not, the feed sees to that.
+// Whether the partition keeps new messages for all shards. If not, the feed arranges that it will.
 bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition);
 
 // SHARED GROUPS
@@ -38,8 +38,8 @@ void mqtt_feed_visit_partitions(const struct mqtt_feed *feed,
 // Fills in the dependents of a report, which may use the arena. Only one shard lists any.
 typedef void mqtt_dependents_fn(void *context, struct rt_arena *arena,
                                 struct broker_hold_report *report);
-// The list has changed. Partitions get it when the shard's records are stored. A barrier that
-// begins from now on waits until they have it.
+// Call this when the list of dependents has changed. Partitions get it once the shard's records are
+// stored. A barrier that begins from now on waits until they have it.
 void mqtt_feed_set_dependents(struct mqtt_feed *feed, mqtt_dependents_fn *list, void *context);
 
 #endif

@@ -21,7 +21,8 @@ static bool waits_for_server(const struct mqtt_conn *conn) {
            broker_connection_is_pending(&conn->net.admission);
 }
 
-// A full socket alone does not stop the reading, since a slow device still pings and publishes.
+// A full output socket alone does not stop the reading, since a slow device still pings and
+// publishes.
 bool mqtt_conn_takes_packets(const struct mqtt_conn *conn) {
     if (conn->state != MQTT_CONN_OPEN && conn->state != MQTT_CONN_NEW) return false;
     return !waits_for_server(conn) && conn->unread_bytes < UNREAD_BYTES_MAX;
@@ -112,7 +113,7 @@ void mqtt_conn_check_time(struct mqtt_conn *conn) {
 
 // ENDING
 
-// Empty: no CONNECT has come.
+// Returns the client id, which is empty if no CONNECT has come.
 static struct rt_bytes client_of(const struct mqtt_conn *conn) {
     struct proto_mqtt_packet packet;
     if (conn->channel) return mqtt_channel_device(conn->channel)->client;

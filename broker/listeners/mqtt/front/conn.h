@@ -18,12 +18,13 @@ void mqtt_conn_log(struct mqtt_conn *conn, const char *event, const char *reason
 
 // ENDING. These do nothing to a connection that has ended.
 
-// Ends the connection without a word to the device.
+// Ends the connection without sending anything to the device.
 void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disconnect);
-// Sends the code in CONNACK or DISCONNECT, as far as the version has it, and ends the connection.
-// Its will is published. A reason is also logged; it may be NULL.
+// Sends the code in CONNACK or DISCONNECT, if the MQTT version allows, and ends the connection. Its
+// will is published. `reason` is logged unless it is NULL.
 void mqtt_conn_end(struct mqtt_conn *conn, uint8_t code, const char *reason);
-// The same, after the earlier requests have been answered or 2 s have passed. `reason` is static.
+// Like mqtt_conn_end, but first waits up to 2 s for the earlier requests to be answered. `reason`
+// must be static.
 void mqtt_conn_finish(struct mqtt_conn *conn, uint8_t code, const char *reason);
 // mqtt_conn_finish() for an invalid packet, which is counted.
 void mqtt_conn_reject(struct mqtt_conn *conn, uint8_t code, const char *reason);

@@ -160,7 +160,8 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
 
 // LOGINS
 
-// The check is repeated, so a connection that is not open yet or renews its token is left to it.
+// Ends the connection, unless it is not open yet or is renewing its token. The expiry check
+// repeats, and handles those cases later.
 void mqtt_connect_expired(struct broker_expiry *expiry) {
     struct mqtt_conn *conn = rt_container_of(expiry, struct mqtt_conn, expiry);
     if (conn->state == MQTT_CONN_OPEN && !conn->login)
@@ -177,7 +178,8 @@ static uint8_t login_refusal(const struct mqtt_conn *conn, rt_err err) {
                                                               : PROTO_MQTT_NOT_AUTHORIZED;
 }
 
-// The session has stored the roles, so other roles need another CONNECT.
+// Accepts a renewal only with the same roles. The session has stored them, so other roles need a
+// new CONNECT.
 static void renewal_accept(struct mqtt_conn *conn, const struct broker_identity *identity) {
     const struct mqtt_device_facts *device = mqtt_channel_device(conn->channel);
     uint8_t properties[PROPERTIES_SIZE_MAX];
@@ -240,7 +242,8 @@ void mqtt_connect_apply_rules(struct mqtt_conn *conn) {
 
 // LIMITS
 
-// Each loop has an equal share of the rate, and admits that of one second at once.
+// Limits the rate of new connections. Each loop has an equal share of it, and allows a burst of one
+// second's worth.
 static bool rate_admits(struct mqtt_front *front) {
     uint64_t per_s = (uint64_t)front->settings->connections_per_s;
     uint64_t now_ns = rt_loop_now(front->loop);

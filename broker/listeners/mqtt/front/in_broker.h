@@ -1,4 +1,4 @@
-// The front in a broker, which calls shards and watches rules through the service of its loop.
+// The gateway inside a broker. It calls shards and watches rules through the service of its loop.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_IN_BROKER_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_IN_BROKER_H
 

@@ -82,7 +82,8 @@ static size_t packet_measure(struct mqtt_conn *conn, struct rt_bytes bytes) {
     return 0;
 }
 
-// Acknowledgements and pings give memory back or need none.
+// Whether the next packet may be handled now. Acknowledgements and pings never wait for memory,
+// since they free some or need none.
 static bool packet_may_begin(struct mqtt_conn *conn, uint8_t type, size_t handled) {
     bool has_filters = type == PROTO_MQTT_SUBSCRIBE || type == PROTO_MQTT_UNSUBSCRIBE;
     if (conn->state != MQTT_CONN_OPEN) return true;
@@ -91,7 +92,7 @@ static bool packet_may_begin(struct mqtt_conn *conn, uint8_t type, size_t handle
     return (type != PROTO_MQTT_PUBLISH && !has_filters) || mqtt_room_admits_request(conn);
 }
 
-// Returns the bytes that have to be kept.
+// Handles the complete packets, and returns the remaining bytes, which the caller keeps.
 static struct rt_bytes packets_handle(struct mqtt_conn *conn, struct rt_bytes bytes) {
     for (size_t handled = 0; bytes.size && mqtt_conn_takes_packets(conn); handled++) {
         size_t size = packet_measure(conn, bytes);
@@ -124,13 +125,14 @@ static void lost_conn_leave(struct mqtt_conn *conn) {
     mqtt_conn_leave(conn, &(struct mqtt_disconnect){.code = PROTO_MQTT_UNSPECIFIED_ERROR});
 }
 
-// The check of a login has a copy of the credentials in CONNECT.
+// Counts the CONNECT twice, since the login check has a copy of its credentials.
 static size_t bytes_before_login(const struct mqtt_conn *conn) {
     return conn->input.capacity + 2 * conn->connect.capacity +
            mqtt_websocket_handshake_bytes(conn->websocket);
 }
 
-// A connection that goes on as before does not move its timer.
+// Updates the memory charges after input. A connection that still takes packets leaves its timer as
+// it is.
 static void input_settle(struct mqtt_conn *conn) {
     if (rt_conn_awaits_login(&conn->net.stream))
         rt_conn_login_charge(&conn->net.stream, bytes_before_login(conn));

@@ -8,9 +8,11 @@
 void mqtt_input_feed(struct mqtt_conn *conn, struct rt_bytes bytes);
 // Handles the packets that have waited, as far as the connection takes them.
 void mqtt_input_continue(struct mqtt_conn *conn);
-// The same after a wait in its room, which does not count for the keep-alive.
+// Like mqtt_input_continue, after a wait for memory or time (room.h). That wait does not count for
+// the keep-alive.
 void mqtt_input_resume(struct mqtt_conn *conn);
-// The stream has closed. Ends the connection after the packets that have waited.
+// Called when the stream has closed. Ends the connection after handling the packets that have
+// waited.
 void mqtt_input_end(struct mqtt_conn *conn);
 
 #endif

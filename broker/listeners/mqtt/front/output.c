@@ -35,7 +35,8 @@ void mqtt_output_ack(struct mqtt_conn *conn, enum proto_mqtt_type type, uint16_t
     answer_send(conn, RT_BYTES(encoded, w.written));
 }
 
-// A large message for many devices, such as a firmware, must not be copied for each of them.
+// Returns a shared copy of the payload, so that a large message for many devices, such as a
+// firmware, is not copied for each.
 static struct rt_slice payload_share(const struct mqtt_conn *conn, struct rt_bytes payload) {
     struct mqtt_front *front = conn->front;
     for (size_t i = 0; i < MQTT_FRONT_PAYLOADS; i++) {
@@ -78,7 +79,8 @@ static void alias_use(struct mqtt_conn *conn, struct proto_mqtt_delivery *publis
         mqtt_aliases_define(&conn->aliases_out, alias, publish->topic);
 }
 
-// The shard stops sending to a full socket by itself. This is for very many of them at once.
+// Whether to shed output because very many sockets are full at once. For a single full socket, the
+// shard stops sending by itself.
 static bool must_shed(const struct mqtt_conn *conn) {
     const struct rt_budget *budget = mqtt_conn_budget(conn);
     if (!rt_conn_is_full(&conn->net.stream)) return false;

@@ -85,15 +85,17 @@ uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_dev
     return mqtt_check_publish(mqtt_conn_rules(conn), &actor, name) ? PROTO_MQTT_NOT_AUTHORIZED : 0;
 }
 
-// A suspended rule also refuses devices that have the permission, so they keep their messages.
+// Whether a denied message is acknowledged. Not under a suspended rule: that also refuses devices
+// that have the permission, which must keep their messages.
 static bool denial_is_acknowledged(const struct mqtt_conn *conn,
                                    const struct mqtt_request *request) {
     return request->code == PROTO_MQTT_NOT_AUTHORIZED && !conn->front->settings->closes_on_denial &&
            !mqtt_name_is_suspended(mqtt_conn_rules(conn), request->message.topic);
 }
 
-// Before MQTT 5 an acknowledgement cannot fail, so a refusal closes the connection. A device would
-// repeat a denied message for ever, and send no other: that one is acknowledged (MQTT-3.3.5-2).
+// Before MQTT 5 an acknowledgement cannot report a failure, so a refusal closes the connection. But
+// a denied message is acknowledged (MQTT-3.3.5-2), or the device would repeat it for ever and send
+// no other.
 static void publish_refuse(struct mqtt_conn *conn, struct mqtt_request *request) {
     const char *reason = proto_mqtt_code_text(request->code);
     uint8_t qos = request->message.qos;
@@ -145,7 +147,7 @@ void mqtt_requests_acknowledge(struct mqtt_conn *conn, const struct proto_mqtt_p
 
 // SUBSCRIBING
 
-// A filter of three bytes on the wire takes a hundred in memory.
+// Limits the filters in a packet, since one of three bytes on the wire takes a hundred in memory.
 static bool filter_count_fits(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
     if (packet->count <= PACKET_FILTERS_MAX ||
         packet->count <= (size_t)conn->front->settings->filters_max)
@@ -154,7 +156,8 @@ static bool filter_count_fits(struct mqtt_conn *conn, const struct proto_mqtt_pa
     return false;
 }
 
-// The limit of the index bounds the time that one packet takes.
+// Returns the code that refuses a filter, or 0. The limit on `index` bounds the time that one
+// packet takes.
 static uint8_t filter_refusal(const struct mqtt_conn *conn, struct rt_bytes filter, size_t index) {
     const struct mqtt_actor actor = mqtt_actor_of_device(mqtt_channel_device(conn->channel));
     if (index >= (size_t)conn->front->settings->filters_max) return PROTO_MQTT_QUOTA_EXCEEDED;
@@ -175,7 +178,8 @@ static void filters_send(struct mqtt_conn *conn, enum mqtt_request_type type,
     request_send(conn, &request, true);
 }
 
-// A bridge of MQTT 3 cannot ask for these options. A shared subscription cannot have No Local.
+// Returns the options that a bridge gets implicitly, since MQTT 3 cannot ask for them. A shared
+// subscription cannot have No Local.
 static uint8_t implied_options(const struct mqtt_conn *conn, struct rt_bytes filter) {
     if (!conn->is_bridge || rt_bytes_starts_with(filter, RT_BYTES_LITERAL("$share/"))) return 0;
     return PROTO_MQTT_OPTION_NO_LOCAL | PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED;
@@ -222,7 +226,7 @@ void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_pa
 
 static void publish_answer(struct mqtt_conn *conn, const struct mqtt_answer *answer) {
     uint8_t code = answer->codes.data[0];
-    // With this code a shard has a denied message of MQTT 3 acknowledged.
+    // A shard uses this code for a denied MQTT 3 message that is to be acknowledged.
     if (code == PROTO_MQTT_NO_SUBSCRIBERS && conn->front->settings->closes_on_denial)
         code = PROTO_MQTT_NOT_AUTHORIZED;
     if (proto_mqtt_code_is_failure(code)) {

@@ -11,8 +11,8 @@ enum {
     TLS_BYTES = 20 << 10,
     EXTRA_BYTES = 256,  // of WebSocket's parser, the expiry and the ids without PUBREL
     LARGE_CONNECT_BYTES = 4 << 10,
-    // Requests may take this part of the tenant's room, and so may reservations. The rest is for
-    // the shards, the writers and the feed, which they wait for.
+    // Requests may take 1/ROOM_DIVISOR of the tenant's budget, and so may reservations. The rest is
+    // for the shards, the writers and the feed, which they wait for.
     ROOM_DIVISOR = 4,
     // Polled because room in a share of memory depends on all other shares, so no release can
     // announce it.
@@ -69,7 +69,8 @@ static void conn_evict(struct mqtt_conn *conn, const char *reason) {
     mqtt_conn_end(conn, PROTO_MQTT_SERVER_BUSY, reason);
 }
 
-// Beyond the key, the namespace that has the most loses the device that began its packet first.
+// Above geminga.mqttBufferBytes, evicts the device with the oldest incomplete packet in the
+// namespace that has reserved the most.
 void mqtt_room_charge_input(struct mqtt_conn *conn) {
     struct mqtt_front *front = conn->front;
     const size_t limit = (size_t)front->settings->buffer_bytes / front->server->count;

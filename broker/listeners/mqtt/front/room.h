@@ -1,5 +1,5 @@
-// The memory and time of a namespace's connections on one loop. A connection whose next packet has
-// no room waits, and is not read meanwhile.
+// The memory and time of a namespace's connections on one loop. If there is none for a connection's
+// next packet, it waits, and is not read meanwhile.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_ROOM_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_ROOM_H
 
@@ -12,10 +12,12 @@ void mqtt_rooms_close(struct mqtt_front *front);
 // Charges the connection to its tenant from now on. Returns the code of a refusal, or 0.
 uint8_t mqtt_room_enter(struct mqtt_conn *conn);
 void mqtt_room_leave(struct mqtt_conn *conn);  // its stream has closed
-// Sets the memory of its aliases. Returns false if the tenant has none for an increase.
+// Sets the memory charged for the connection's aliases. Returns false if the tenant has none for an
+// increase.
 bool mqtt_room_set_alias_bytes(struct mqtt_conn *conn, size_t bytes);
 
-// INPUT. The first three are for a connection that has entered. If they return false, it waits.
+// INPUT. The first three functions require mqtt_room_enter. If they return false, the connection
+// waits.
 
 bool mqtt_room_admits_request(struct mqtt_conn *conn);        // a PUBLISH, SUBSCRIBE or UNSUBSCRIBE
 bool mqtt_room_reserve(struct mqtt_conn *conn, size_t size);  // for an incomplete packet

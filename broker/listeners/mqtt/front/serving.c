@@ -26,7 +26,7 @@ static void slow_conn_close(struct mqtt_conn *conn) {
 
 // THE CHANNEL
 
-// A shard in another process does not see this one's memory.
+// Checks the memory here, since a shard in another process does not see this process's memory.
 static bool on_deliver(void *owner, const struct mqtt_delivery *delivery) {
     struct mqtt_conn *conn = owner;
     if (!mqtt_output_is_older(conn, FULL_TIMEOUT_MS) ||
@@ -46,7 +46,7 @@ static void on_release(void *owner, uint16_t packet_id, uint8_t code) {
     mqtt_output_ack(owner, PROTO_MQTT_PUBREL, packet_id, code);
 }
 
-// The keep-alive begins anew, since the device was not read.
+// Restarts the keep-alive time, since the device was not read while it was throttled.
 static void on_room(void *owner) {
     struct mqtt_conn *conn = owner;
     conn->is_throttled = false;
@@ -104,7 +104,7 @@ static void on_closed(struct broker_net_conn *net, rt_err why) {
     rt_free(conn);
 }
 
-// A refusal is the answer to CONNECT, which tells the version.
+// A refusal is sent only in reply to CONNECT, which tells the MQTT version.
 static void on_admission(struct broker_net_conn *net) {
     mqtt_conn_steer(mqtt_conn_of(net));
 }

@@ -1,4 +1,4 @@
-// The front of one loop, and its connections. Private to this folder.
+// The gateway of one loop, and its connections. Private to this folder.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_STATE_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_STATE_H
 
@@ -21,7 +21,7 @@ enum mqtt_wait {
     MQTT_WAIT_REASONS
 };
 
-// What the connections of one namespace take on this loop (room.h).
+// The memory and time that the connections of one namespace use on this loop (room.h).
 struct mqtt_room {
     struct mqtt_front *front;
     struct mqtt_channel_memory channels;  // its state also has the connections
@@ -58,7 +58,7 @@ struct mqtt_front {
     struct rt_buf scratch;
 };
 
-// A connection takes these states in their order, and may skip any.
+// A connection goes through these states in order, and may skip any.
 enum mqtt_conn_state {
     MQTT_CONN_NEW,
     MQTT_CONN_AWAITS_RULES,
@@ -70,8 +70,8 @@ enum mqtt_conn_state {
     MQTT_CONN_CLOSING     // its last output is being sent
 };
 
-// There may be a million of them, so what few devices use is allocated apart. The struct fits
-// the allocator's size class of 1,024 bytes.
+// There may be a million connections, so what few devices use is allocated separately. The struct
+// fits the allocator's size class of 1,024 bytes.
 struct mqtt_conn {
     struct broker_net_conn net;
     struct mqtt_front *front;
@@ -88,7 +88,7 @@ struct mqtt_conn {
     struct rt_timer timer;
     uint64_t since_ns;       // of the state; while OPEN, of the last packet
     const char *end_reason;  // static; with `end_code` while FINISHING
-    // At `output_ns` its queued output ended at `output_end` in the stream.
+    // At the time `output_ns`, the queued output ended at the stream offset `output_end`.
     uint64_t output_ns, output_end;
     uint32_t reserved_bytes, input_bytes, alias_bytes;  // that are charged, like the next
     uint32_t state_bytes;                               // 0: it has not entered its room
@@ -115,14 +115,14 @@ static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *c
     return conn->front->rules[conn->net.endpoint];
 }
 
-// Whether the namespace exists and authorization is on. The front knows only patterns and grants,
-// so the shard decides what these refuse.
+// Whether the namespace exists and authorization is on. The gateway knows only patterns and grants,
+// so it leaves what these refuse to the shard.
 static inline bool mqtt_conn_has_permissions(const struct mqtt_conn *conn) {
     const struct mqtt_rules *rules = mqtt_conn_rules(conn);
     return mqtt_rules_space_exists(rules) && !mqtt_rules_allow_all(rules);
 }
 
-// Returns false if the front has to refuse by itself.
+// Leaves a permission check to the shard. Returns false if the gateway has to refuse by itself.
 static inline bool mqtt_conn_leave_check(const struct mqtt_conn *conn) {
     return mqtt_conn_has_permissions(conn) && mqtt_channel_leave_check(conn->channel);
 }
@@ -138,12 +138,12 @@ static inline void mqtt_conn_keep(struct mqtt_conn *conn, struct rt_bytes bytes)
     rt_buf_append(input, bytes);
 }
 
-// The stream itself reads nothing, since the tenant lacks memory or time.
+// Whether the stream has paused reading by itself, since the tenant lacks memory or time.
 static inline bool mqtt_conn_is_parked(const struct mqtt_conn *conn) {
     return rt_account_is_waiting(&conn->net.stream.wait);
 }
 
-// The memory in flight of its namespace's tenant.
+// Returns the in-flight memory budget of the connection's tenant.
 static inline struct rt_budget *mqtt_conn_budget(const struct mqtt_conn *conn) {
     return conn->front->rooms[conn->net.endpoint]->input.budget;
 }

@@ -63,8 +63,8 @@ static const char *request_problem(const struct rt_http_parser *request,
     return subprotocol_of(request) ? NULL : "the client must offer the subprotocol mqtt";
 }
 
-// A page of any site can open a WebSocket. It is kept out if it would need no secret of its own,
-// which is also so if the browser adds a certificate.
+// Whether to refuse a web page of another site, since any page can open a WebSocket. It is refused
+// if it would need no secret of its own, as when the browser adds a certificate.
 static bool page_is_foreign(const struct mqtt_conn *conn, const struct rt_http_parser *request) {
     const struct mqtt_server *server = conn->front->server;
     const struct broker_config *config = server->config;

@@ -53,7 +53,7 @@ void mqtt_budget_leave(struct mqtt_budget_user *user) {
     mqtt_usage_remove(&user->budget->consumers, BYTES_PER_CONSUMER);
 }
 
-// Half of the budget is left for the entries that are begun.
+// Returns one user's share. Half of the budget is left for entries that are partly consumed.
 size_t mqtt_budget_share(const struct mqtt_budget *budget) {
     assert(budget->user_count);
     size_t share = mqtt_budget_limit(budget) / 2 / budget->user_count;

@@ -21,7 +21,7 @@ struct mqtt_budget {
 };
 struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards, struct rt_bytes space);
 void mqtt_budget_drop(struct mqtt_budget *budget);
-// Of `held_bytes`. It follows the tenant's room.
+// Returns the limit of `held_bytes`. It follows the size of the tenant's budget.
 size_t mqtt_budget_limit(const struct mqtt_budget *budget);
 
 // CONSUMERS
@@ -38,7 +38,7 @@ void mqtt_budget_join(struct mqtt_budget *budget, struct mqtt_budget_user *user,
 void mqtt_budget_leave(struct mqtt_budget_user *user);
 size_t mqtt_budget_share(const struct mqtt_budget *budget);  // bytes that a consumer may read ahead
 
-// WAITING. If no room comes by itself, consumers shed their messages in turn.
+// WAITING. If no memory is freed otherwise, consumers shed their messages in turn.
 
 struct mqtt_budget_wait {
     struct rt_list link;  // the owner initialises it, and removes it to stop waiting

@@ -25,7 +25,8 @@ struct rt_bytes mqtt_group_filter(const struct mqtt_group *group);  // with "$sh
 // SUBSCRIBING: hold the group, wait for it, add the session's record, drop the first hold.
 
 struct mqtt_group_wait;
-// `code` 0: the group gets each message that is published from now on. Otherwise it is for SUBACK.
+// If `code` is 0, the group gets each message that is published from now on. Otherwise it is the
+// code for SUBACK.
 typedef void mqtt_group_ready_fn(struct mqtt_group_wait *wait, uint8_t code);
 struct mqtt_group_wait {  // private; zeroed or used before
     mqtt_group_ready_fn *done;
@@ -51,12 +52,12 @@ void mqtt_member_close(struct mqtt_member *member);
 // of its loans. It matches the filter and has not expired.
 struct mqtt_loan *mqtt_member_take(struct mqtt_member *member, struct mqtt_message *message);
 
-// These end a loan. No other member gets the message: it was acknowledged or refused, sent at
-// QoS 0, or is too large for the device.
+// The next three end a loan. After this one no other member gets the message: it was acknowledged
+// or refused, sent at QoS 0, or is too large for the device.
 void mqtt_loan_settle(struct mqtt_loan *loan);
-// The connection has ended, or the shard closes. Another member gets the message.
+// Gives the message to another member, because the connection has ended or the shard closes.
 void mqtt_loan_return(struct mqtt_loan *loan);
-// The member may not receive the message. The group gets it again after a pause.
+// Declines a message that the member may not receive. The group gets it again after a pause.
 void mqtt_loan_decline(struct mqtt_loan *loan);
 
 #endif

@@ -31,7 +31,7 @@ struct mqtt_member {
     struct mqtt_conversion conversion;
 };
 
-// It outlives its member while it has loans.
+// An inlet outlives its member while it has loans.
 struct inlet {
     UT_hash_handle hh;
     struct rt_list link;
@@ -90,7 +90,7 @@ static void inlet_close(struct inlet *inlet) {
     inlet_replace(inlet);
 }
 
-// The subscription of a new partition is missing for a moment.
+// NOT_FOUND is not logged: the subscription of a new partition is missing for a moment.
 static void on_ended(struct broker_subscriber_owner *owner,
                      const struct broker_handle_result *result) {
     struct inlet *inlet = rt_container_of(owner, struct inlet, owner);
@@ -134,7 +134,8 @@ static void on_room(struct mqtt_budget_wait *wait) {
     member_tell(rt_container_of(wait, struct mqtt_member, room));
 }
 
-// The member still takes the entries that it has begun. `spared`, which may be NULL, is not paused.
+// Pauses the member's inlets, except `spared` (or NULL), until memory is free. The member still
+// takes the entries that it has begun.
 static void room_await(struct mqtt_member *member, const struct inlet *spared) {
     member->is_paused = true;
     for (struct inlet *inlet = member->inlets; inlet; inlet = inlet->hh.next) {
@@ -159,8 +160,8 @@ static bool budget_check(struct mqtt_member *member) {
     return false;
 }
 
-// The consumer stays if it can, so that a slow device's acknowledgements still count. Only closing
-// it frees the chunks of an incomplete message.
+// Frees the inlet's messages. Keeps the consumer if it can, so that a slow device's
+// acknowledgements still count, but only closing it frees the chunks of an incomplete message.
 static void inlet_shed(struct mqtt_budget_user *user) {
     struct inlet *inlet = rt_container_of(user, struct inlet, user);
     struct broker_message_id last = {.ledger = -1};
@@ -183,7 +184,8 @@ static void on_arrived(struct broker_subscriber_owner *owner) {
     member_tell(member);
 }
 
-// An earlier owner of the shard may have sent an older message of QoS 0, which must not come twice.
+// Returns false for a message to skip. That includes QoS 0 messages from before this owner started,
+// which an earlier owner of the shard may have sent already.
 static bool message_convert(struct mqtt_member *member, const struct inlet *inlet,
                             const struct broker_message *stored, struct mqtt_message *message) {
     const struct mqtt_roster *roster = member->group->roster;
@@ -229,7 +231,8 @@ void mqtt_loan_settle(struct mqtt_loan *loan) {
     loan_end(loan);
 }
 
-// The connection's other loans end too. The consumer then returns them together and in their order.
+// Replaces the inlet, since the connection's other loans end too. Its consumer then returns them
+// together and in order.
 void mqtt_loan_return(struct mqtt_loan *loan) {
     inlet_replace(loan->inlet);
     loan_end(loan);

@@ -1,4 +1,4 @@
-// Shared groups as a part of their shard.
+// Shared groups as a feature of their shard.
 #include "broker/listeners/mqtt/groups/state.h"
 
 static void *groups_open(struct mqtt_shard *shard) {

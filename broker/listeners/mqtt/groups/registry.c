@@ -181,7 +181,8 @@ static int dependent_compare(const void *a, const void *b) {
     return (left->number > right->number) - (left->number < right->number);
 }
 
-// A group that is ready is owed all messages of a partition that appears later.
+// Lists the groups as dependents. A ready group must get all messages of a partition that appears
+// later; the others start at the end.
 static void dependents_list(void *context, struct rt_arena *arena,
                             struct broker_hold_report *report) {
     const struct mqtt_registry *self = context;
@@ -224,14 +225,15 @@ static void on_ready(struct mqtt_feed_wait *wait) {
 
 // CALLS
 
-// What the registry has after the items of a list so far.
+// The registry's totals, including the items of a list that have been read so far.
 struct tally {
     size_t count, bytes;
     uint64_t next_number;
 };
 
-// Leaves out the groups that only this list has, which its successor brings back or ends. Numbers
-// begin at the time, so that they are new also after the log of the shard was deleted.
+// Starts a tally without the groups that only this list has; the list that replaces it restores or
+// ends them. Group numbers start at the current time, so that they are new even after the shard's
+// log was deleted.
 static struct tally tally_begin(const struct mqtt_registry *self, const struct shard_list *list) {
     struct tally tally = {HASH_COUNT(self->entries), self->filter_bytes, self->next_number};
     if (!tally.next_number) tally.next_number = mqtt_shard_wall_ms(self->groups->shard) + 1;

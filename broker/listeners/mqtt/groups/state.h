@@ -13,7 +13,7 @@
 
 #define MQTT_SHARE_PREFIX "$share/"
 
-// These numbers are stored. README.md has the bodies.
+// These record types are stored, so they must not change. README.md describes the bodies.
 enum { MQTT_GROUPS_ENROLLED = 1, MQTT_GROUPS_LIST = 2, MQTT_GROUPS_NUMBERS = 3 };
 
 enum {
@@ -83,7 +83,7 @@ struct mqtt_roster *mqtt_roster_of(struct mqtt_groups *groups, struct rt_bytes s
 void mqtt_roster_send_later(struct mqtt_roster *roster);
 void mqtt_roster_free(struct mqtt_roster *roster);
 
-// members.c: the partitions, or the numbers of groups, may have changed
+// members.c. Called when the partitions, or the numbers of groups, may have changed.
 void mqtt_members_update(struct mqtt_roster *roster);
 
 // registry.c

@@ -1,5 +1,5 @@
-// How a front calls the handlers of brokers (broker/service/rpc/remote.h): through the service
-// of its broker, or through a Pulsar client if it runs alone.
+// How a gateway calls the handlers of brokers (broker/service/rpc/remote.h): through the service of
+// its broker, or through a Pulsar client if it runs alone.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_CALLER_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_CALLER_H
 

@@ -1,4 +1,4 @@
-// What the files of the front's end share.
+// What the files of the gateway's end of a link share.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_CHANNEL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_CHANNEL_H
 
@@ -6,7 +6,7 @@
 #include "broker/listeners/mqtt/link/uplink.h"
 #include "runtime/hash.h"
 
-// The channels to one shard. It outlives the links that carry their events.
+// The channels to one shard. A trunk outlives the links that carry their events.
 struct mqtt_trunk {
     struct mqtt_uplink uplink;
     struct mqtt_front_end *end;
@@ -71,14 +71,14 @@ void mqtt_flights_add(struct mqtt_channel *channel, const struct mqtt_delivery *
 bool mqtt_flights_release(struct mqtt_channel *channel, uint16_t packet_id, uint64_t tag);
 // Sets the tag of an acknowledgement, whose number is set.
 void mqtt_flights_acknowledge(struct mqtt_channel *channel, struct mqtt_request *request);
-// The acknowledgement with this number is stored.
+// Called when the acknowledgement with this number is stored.
 void mqtt_flights_confirm(struct mqtt_channel *channel, uint16_t packet_id, uint64_t number);
 void mqtt_flights_clear(struct mqtt_channel *channel);
 
 // REQUESTS
 
 void mqtt_requests_add(struct mqtt_channel *channel, const struct mqtt_request *request);
-// The channel has been attached to a link, which gets all that is kept.
+// Called when the channel has been attached to a link. Sends all kept requests.
 void mqtt_requests_send(struct mqtt_channel *channel);
 // Returns false if the confirmation does not fit the requests.
 bool mqtt_requests_confirm(struct mqtt_channel *channel, uint64_t number, struct rt_bytes codes);

@@ -5,7 +5,7 @@
 
 enum { CREDIT_STEP = MQTT_LINK_CREDIT / 4 };
 
-// Its credit is not given back while it waits, which limits the memory.
+// A delivery that is held back. Its credit is not returned while it waits, which limits the memory.
 struct held_delivery {
     struct rt_list link;
     struct mqtt_delivery delivery;

@@ -1,4 +1,4 @@
-// What a front and a shard tell each other about a connection. README.md says what is repeated
+// What a gateway and a shard tell each other about a connection. README.md says what is repeated
 // after a link has broken. All memory is borrowed, and codes are the reason codes of MQTT 5.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_EVENTS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_EVENTS_H
@@ -10,8 +10,9 @@ struct mqtt_connection_id {
     uint64_t front, number;
 };
 
-// A stored place in a shard's log. The front keeps the latest stamp of each connection and shows it
-// in a claim, so that a shard notices when its log was restored from a backup. Zero: there is none.
+// A stored position in a shard's log, or zero for none. The gateway keeps the latest stamp of each
+// connection and sends it in a claim, so that a shard notices when its log was restored from a
+// backup.
 struct mqtt_stamp {
     uint64_t life_ms;  // when the shard was loaded, by the wall clock
     uint64_t entry;
@@ -39,12 +40,12 @@ struct mqtt_connect {
     uint32_t session_expiry_s;  // UINT32_MAX: never. The front translates Clean Session.
     uint32_t will_delay_s;
     struct mqtt_message will;
-    // Set by the link: how long the CONNECT has waited at the front. 0: it was sent at once.
+    // Set by the link: how long the CONNECT has waited at the gateway, or 0 if it was sent at once.
     uint32_t age_ms;
     bool is_repeated;  // set by the link: this shard or its predecessor may have accepted it
 };
 
-// What a filter takes beside its text while a shard works on its request.
+// The memory of a filter, besides its text, while a shard works on its request.
 enum { MQTT_FILTER_REQUEST_BYTES = 64 };
 
 struct mqtt_filter_request {
@@ -75,8 +76,8 @@ struct mqtt_disconnect {
 struct mqtt_request {
     enum mqtt_request_type type;
     uint16_t packet_id;
-    // Of PUBACK, PUBREC and PUBCOMP. A PUBLISH with a code was refused by the front: it does not
-    // reach the shard, and is answered with this code in its turn.
+    // The reason code of PUBACK, PUBREC and PUBCOMP. A PUBLISH with a code was refused by the
+    // gateway: it does not reach the shard, and is answered with this code in its turn.
     uint8_t code;
     struct mqtt_message message;  // PUBLISH; the link sets `client` and `role`
     const struct mqtt_filter_request *filters;  // SUBSCRIBE and UNSUBSCRIBE
@@ -86,7 +87,7 @@ struct mqtt_request {
 
     // The link sets the rest.
     uint64_t number;  // grows within a connection, from 1 on and with gaps
-    // That of the delivery which is acknowledged. 0: the id is not in flight on this connection.
+    // The tag of the acknowledged delivery, or 0 if the id is not in flight on this connection.
     uint64_t tag;
     bool is_repeated;  // this shard or its predecessor may have applied the request
 };
@@ -99,7 +100,7 @@ struct mqtt_connected {
     uint32_t session_expiry_s;  // as granted
 };
 
-// To a PUBLISH with QoS 1 or 2, a PUBREL, a SUBSCRIBE or an UNSUBSCRIBE.
+// The reply to a PUBLISH with QoS 1 or 2, a PUBREL, a SUBSCRIBE or an UNSUBSCRIBE.
 struct mqtt_answer {
     enum mqtt_request_type type;
     uint16_t packet_id;
@@ -107,11 +108,12 @@ struct mqtt_answer {
     struct rt_bytes codes;  // one, or one for each filter
 };
 
-// A front copies a payload of up to this size for each device. Its devices share a larger one.
+// A gateway copies a payload of up to this size for each device. Its devices share a larger one.
 enum { MQTT_COPIED_PAYLOAD_MAX = 4 << 10 };
 
 struct mqtt_delivery {
-    // Its `qos` and `retain` do not count, and `client` and `role` do not reach the front.
+    // The message's own `qos` and `retain` are ignored, and its `client` and `role` do not reach
+    // the gateway.
     const struct mqtt_message *message;
     uint8_t qos;
     bool retain, dup;

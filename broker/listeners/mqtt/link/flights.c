@@ -69,7 +69,8 @@ static void flight_free(struct mqtt_channel *channel, struct mqtt_channel_flight
 
 // STEPS
 
-// A shard that uses the id again will not repeat the earlier delivery.
+// Replaces an earlier flight with this id: a shard that reuses the id will not repeat that
+// delivery.
 static void flight_begin(struct mqtt_channel *channel, uint16_t packet_id, uint64_t tag,
                          enum flight_step step) {
     struct mqtt_channel_flight *earlier = flight_find(channel, packet_id);
@@ -89,7 +90,8 @@ enum mqtt_flight_verdict mqtt_flights_judge(const struct mqtt_channel *channel,
     const struct mqtt_channel_flight *flight = flight_find(channel, delivery->packet_id);
     if (flight && flight->tag == delivery->tag) return MQTT_FLIGHT_IS_REPEATED;
     if (flight && flight->step != FINISHED) return MQTT_FLIGHT_MUST_WAIT;
-    // Before the first claim the shard knows all flights, and keeps the window itself.
+    // Only after a claim is the window enforced here. Before, the shard knows all flights and
+    // enforces it.
     bool is_window_full =
         channel->was_claimed && channel->unfinished >= channel->device.receive_max;
     return is_window_full ? MQTT_FLIGHT_MUST_WAIT : MQTT_FLIGHT_IS_NEW;

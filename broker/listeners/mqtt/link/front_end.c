@@ -14,7 +14,8 @@ enum {
     DRAIN_MS = 2000,
     TRUNK_BYTES_MAX = 8 << 20,
     LOG_BURST = 32,
-    // These are asked in turn for the number of shards, so that one broken shard stops no front.
+    // This many shards are asked in turn for the number of shards, so that one broken shard stops
+    // no gateway.
     SHARDS_ASKED = 4,
 };
 
@@ -274,7 +275,8 @@ static void channels_place_again(struct mqtt_trunk *trunk) {
     }
 }
 
-// The number changes when it becomes known, and if the shards' topic is deleted and created again.
+// Called when the number of shards becomes known, or changes because their topic was deleted and
+// recreated.
 static void shard_count_set(struct mqtt_front_end *end, uint32_t shard_count) {
     end->shard_count = shard_count;
     for (size_t i = 0; i < MQTT_LINK_SHARDS_MAX; i++) {

@@ -13,7 +13,7 @@ struct mqtt_front_end;  // one for each loop
 struct mqtt_channel;
 
 // `owner` is that of mqtt_channel_open(). No callback runs within a call of this header, except
-// `answered` for a PUBLISH that the front has refused itself.
+// `answered` for a PUBLISH that the gateway has refused itself.
 struct mqtt_channel_events {
     // The first event. After a refusal the channel is gone, and must not be used in the callback
     // either. The code is 0x88 if the shard has not answered within about 10 s.
@@ -32,7 +32,8 @@ struct mqtt_front_end *mqtt_front_end_open(const struct mqtt_caller *caller,
                                            const struct mqtt_channel_events *events);
 // Defers `drained` when the shards have confirmed the end of all channels, or after 2 s.
 void mqtt_front_end_drain(struct mqtt_front_end *end, struct rt_task *drained);
-// Frees it at once. All channels have been closed. Not to be called from a callback of a channel.
+// Frees the end at once. All channels must be closed. Not to be called from a callback of a
+// channel.
 void mqtt_front_end_close(struct mqtt_front_end *end);
 
 // Where the channels of one namespace count their memory.
@@ -46,18 +47,20 @@ struct mqtt_channel_memory {
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
                                        const struct mqtt_connect *connect,
                                        struct mqtt_channel_memory *memory, void *owner);
-// Valid as long as the channel, so the front needs no copy.
+// The result is valid as long as the channel, so the gateway needs no copy.
 const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *channel);
-// Any request but DISCARD and DISCONNECT, also before `connected` and while the channel is full.
+// Sends any request but DISCARD and DISCONNECT. Allowed before `connected` and while the channel is
+// full.
 void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_request *request);
-// Leaves it to the shard to permit what the front would refuse. Returns false if the shard does not
-// check permissions. If a later owner of the shard does not, the channel ends.
+// Lets the shard decide what the gateway would refuse. Returns false if the shard does not check
+// permissions. If a later owner of the shard does not, the channel ends.
 bool mqtt_channel_leave_check(struct mqtt_channel *channel);
-// Asked after a request: so much waits for storage that the device must not be read.
+// Whether so much waits for storage that the device must not be read. Call this after a request.
 bool mqtt_channel_is_full(const struct mqtt_channel *channel);
 // Says whether the socket is full. At most 256 KiB and one message are delivered while it is.
 void mqtt_channel_set_blocked(struct mqtt_channel *channel, bool is_blocked);
-// The connection has ended, and no callback follows. Its requests still reach the shard.
+// Called when the connection has ended. No callback follows, but its requests still reach the
+// shard.
 void mqtt_channel_close(struct mqtt_channel *channel, const struct mqtt_disconnect *disconnect);
 
 #endif

@@ -136,7 +136,7 @@ void mqtt_peers_wake(struct mqtt_peers *peers) {
         peers->events->has_room(rt_container_of(node, struct mqtt_peer, waiting)->owner);
 }
 
-// FROM THE FRONT. Each handler returns false if the event is invalid.
+// FROM THE GATEWAY. Each handler returns false if the event is invalid.
 
 static struct mqtt_peer *peer_new(struct mqtt_peers *peers, uint64_t number) {
     struct mqtt_peer *peer = RT_NEW(struct mqtt_peer);
@@ -214,8 +214,8 @@ static bool body_handle(struct mqtt_peer *peer, uint8_t type, struct rt_reader *
     }
 }
 
-// An invalid body ends only its own connection. If it broke the link, the front would repeat it on
-// the next one, and no device of that link would be served again.
+// An invalid body ends only its own connection. If it broke the link, the gateway would repeat it
+// on the next one, and no device of that link would be served again.
 static bool event_handle(struct mqtt_peers *peers, struct rt_reader *r, struct rt_buf *scratch) {
     struct mqtt_peer *peer = NULL;
     uint8_t type = rt_read_u8(r);

@@ -19,7 +19,7 @@ struct mqtt_peers {
     struct broker_frames out;
     struct mqtt_peer *items;  // uthash by number
     struct rt_list waiting;   // peers that wait for room in `out`
-    // Where the open batch has a message, by the hash of its key.
+    // The offsets of messages in the open batch, indexed by the hash of their key.
     struct mqtt_shared_message {
         uint64_t key, batch;
         size_t offset;

@@ -20,8 +20,8 @@ struct kept_request {
     uint8_t qos, refusal;
     bool may_repeat, was_sent, was_repeated;
     bool is_local;  // no shard will confirm it, and it only waits for its turn
-    // The acknowledgements of flights are limited only by their bytes, or a subscriber would get no
-    // more than CHANNEL_REQUESTS_MAX messages for each write of the log.
+    // Whether it counts towards CHANNEL_REQUESTS_MAX. Acknowledgements of flights are limited only
+    // by their bytes, or a subscriber would get at most that many messages per write of the log.
     bool is_counted;
     uint8_t bytes[];
 };
@@ -49,8 +49,8 @@ static bool is_acknowledgement(enum mqtt_request_type type) {
            type == MQTT_REQUEST_COMPLETE || type == MQTT_REQUEST_DISCARD;
 }
 
-// A channel without requests always has room, so busy devices cannot shut out a quiet one. A full
-// trunk also spares a namespace that has little.
+// Whether the channel is full. One without requests never is, so busy devices cannot shut out a
+// quiet one. A full trunk also spares a namespace that uses little memory.
 static bool lacks_room(const struct mqtt_channel *channel) {
     const size_t most = channel->end->trunk_bytes_max;
     return channel->kept_count >= CHANNEL_REQUESTS_MAX ||
@@ -65,7 +65,8 @@ bool mqtt_channel_is_full(const struct mqtt_channel *channel) {
 
 // ANSWERS
 
-// A repeated request does not find what its first copy has removed.
+// Turns "not found" codes into success, since a repeated request does not find what its first copy
+// has removed.
 static struct rt_bytes codes_of_repeated(struct rt_bytes codes, struct rt_buf *copy) {
     rt_buf_append(copy, codes);
     for (size_t i = 0; i < copy->size; i++) {

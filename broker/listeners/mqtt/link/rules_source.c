@@ -9,7 +9,7 @@
 
 enum { UNUSED_MS = 30000, SPACES_MAX = 4096 };
 
-// The rules of a namespace that some front has lately asked for.
+// The rules of a namespace that some gateway has lately asked for.
 struct mqtt_offered_rules {
     UT_hash_handle hh;
     struct mqtt_server *server;
@@ -68,7 +68,7 @@ static void piece_answer(struct broker_remote_request *request,
     rt_buf_fini(&answer);
 }
 
-// Returns the reason if it has not answered.
+// Answers the call and returns NULL, or returns why it cannot.
 static const char *call_answer(struct mqtt_server *server, struct broker_remote_request *request) {
     struct rt_reader r = rt_reader_over(request->bytes);
     uint8_t version = rt_read_u8(&r);

@@ -24,7 +24,7 @@ static struct downlink *link_of(struct broker_stream_server *stream) {
     return rt_container_of(stream, struct downlink, peers.stream);
 }
 
-// `why` NULL: the shard stops.
+// `why` is NULL if the shard stops.
 static void link_free(struct downlink *link, const char *why) {
     mqtt_peers_close(&link->peers, why != NULL);
     broker_stream_server_close(&link->end->links, &link->peers.stream, why);

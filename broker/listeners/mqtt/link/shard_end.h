@@ -19,8 +19,8 @@ struct mqtt_peer_events {
     // before that.
     void (*connect)(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
                     const struct mqtt_connect *connect);
-    // An accepted connection goes on over a new link. The shard sets an owner and sends its
-    // unfinished deliveries again, or calls mqtt_peer_close(). Requests follow at once.
+    // Called when an accepted connection continues over a new link. The shard sets an owner and
+    // sends its unfinished deliveries again, or calls mqtt_peer_close(). Requests follow at once.
     void (*claim)(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
                   const struct mqtt_device_facts *device, struct mqtt_stamp stamp);
     void (*request)(void *owner, const struct mqtt_request *request);
@@ -40,16 +40,17 @@ void mqtt_shard_end_serve(struct mqtt_shard_end *end, struct broker_remote_reque
 void mqtt_shard_end_close(struct mqtt_shard_end *end);
 
 void mqtt_peer_set_owner(struct mqtt_peer *peer, void *owner);
-// Precedes an answer whose effect on the session the device will rely on.
+// Call this before a reply whose effect on the session the device will rely on.
 void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp);
 // After a refusal the peer is gone.
 void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected);
-// The requests up to this number are stored, and each PUBLISH and PUBREL among them has succeeded.
-// Every request needs this, also QoS 0 and acknowledgements: it is the device's credit. A front
-// stops reading a device that has 1 MiB or 1,024 requests unconfirmed, or any if its link has 8
-// MiB.
+// Confirms that the requests up to this number are stored, and each PUBLISH and PUBREL among them
+// has succeeded. Every request needs this, even QoS 0 and acknowledgements: it is the device's
+// credit. A gateway stops reading a device that has 1 MiB or 1,024 requests unconfirmed, or any if
+// its link has 8 MiB.
 void mqtt_peer_confirm(struct mqtt_peer *peer, uint64_t number);
-// The same, with the codes of the request `number`. SUBSCRIBE and UNSUBSCRIBE always need them.
+// Like mqtt_peer_confirm, with the codes of the request `number`. SUBSCRIBE and UNSUBSCRIBE always
+// need them.
 void mqtt_peer_answer(struct mqtt_peer *peer, uint64_t number, struct rt_bytes codes);
 
 // Whether the device and its link have credit for one more delivery, of any size.
@@ -60,7 +61,7 @@ void mqtt_peer_deliver(struct mqtt_peer *peer, uint64_t message_key,
                        const struct mqtt_delivery *delivery);
 // PUBREL. `tag` is that of the delivery, or 0 with the code 0x92.
 void mqtt_peer_release(struct mqtt_peer *peer, uint16_t packet_id, uint64_t tag, uint8_t code);
-// Ends the connection, or confirms its DISCONNECT. The peer is gone, and the front drops the
+// Ends the connection, or confirms its DISCONNECT. The peer is gone, and the gateway drops the
 // requests that were not confirmed.
 void mqtt_peer_close(struct mqtt_peer *peer, uint8_t code);
 

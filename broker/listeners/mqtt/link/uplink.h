@@ -12,7 +12,7 @@
 
 struct mqtt_uplink;
 
-// What the links of one front share.
+// What the links of one gateway share.
 struct mqtt_uplinks {
     struct mqtt_caller caller;
     uint64_t front;

@@ -27,7 +27,7 @@ struct mqtt_link_call {
     struct rt_bytes piece;
 };
 void mqtt_link_call_write(struct rt_writer *w, const struct mqtt_link_call *call);
-// RT_EUNSUPPORTED: it has another version.
+// Fails with RT_EUNSUPPORTED if the call has another version.
 rt_err mqtt_link_call_read(struct rt_bytes bytes, struct mqtt_link_call *call);
 
 // The answer to OPEN.

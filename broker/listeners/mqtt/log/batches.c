@@ -82,7 +82,7 @@ void mqtt_record_end(struct mqtt_shard *shard) {
     assert(self->writer.buf && kind->apply);
     record->body = rt_buf_bytes(&self->body);
     record_add(log, record);
-    // Such a record must not be stored, or every replay would fail.
+    // A record that cannot be applied must not be stored, or every replay would fail.
     if (!record->is_image && kind->apply(shard->parts[record->part], record->type, record->body))
         broker_own_log_fail(log->machine, "A new record is not understood");
     self->writer.buf = NULL;
@@ -175,7 +175,8 @@ static void entries_append(struct mqtt_log *log) {
     struct rt_bytes messages = rt_buf_bytes(&self->messages);
     struct rt_bytes records = rt_buf_bytes(&self->records);
     uint8_t encoded[ENTRY_HEAD_BYTES_MAX + MQTT_PIECE_BYTES];
-    // The entries of a pass must not make the next one due.
+    // A checkpoint pass's own entries have no fixed cost, so that they do not make the next pass
+    // due.
     size_t entry_cost = log->passes.phase == MQTT_PASS_NONE ? MQTT_ENTRY_COST_BYTES : 0;
     for (struct mqtt_entry entry = {.is_first = true}; !entry.is_last; entry.is_first = false) {
         struct rt_writer w = rt_writer_over(encoded, sizeof(encoded));

@@ -18,7 +18,8 @@ struct mqtt_entry {
     struct rt_bytes messages, records;
 };
 void mqtt_entry_write(struct rt_writer *w, const struct mqtt_entry *entry);
-// RT_EUNSUPPORTED: it has another version. RT_ECORRUPT: it is invalid.
+// Fails with RT_EUNSUPPORTED if the entry has another version, and with RT_ECORRUPT if it is
+// invalid.
 rt_err mqtt_entry_decode(struct rt_bytes bytes, struct mqtt_entry *entry);
 
 struct mqtt_record {
@@ -29,7 +30,7 @@ struct mqtt_record {
 void mqtt_record_write(struct rt_writer *w, const struct mqtt_record *record);
 struct mqtt_record mqtt_record_read(struct rt_reader *r);
 
-// The types of MQTT_PART_LOG.
+// The record types of MQTT_PART_LOG.
 enum {
     MQTT_LOG_LIFE = 1,
     MQTT_LOG_PAYLOAD = 2,
@@ -37,7 +38,7 @@ enum {
     MQTT_LOG_PASS_ENDS = 4,
 };
 
-// Where a message lies. It goes on at the beginning of the next entries.
+// Where a message lies in the log. It may continue at the beginning of the next entries.
 struct mqtt_extent {
     uint64_t entry;
     uint32_t offset, size;
@@ -47,7 +48,8 @@ static inline uint64_t mqtt_extent_last_entry(struct mqtt_extent extent) {
     return extent.entry + ((uint64_t)extent.offset + extent.size - 1) / MQTT_PIECE_BYTES;
 }
 
-// `entries` are those of the extent. Returns false if they do not have so many bytes of messages.
+// Copies the message to `to`. `entries` are those of the extent. Returns false if they have too few
+// bytes of messages.
 bool mqtt_extent_copy(struct mqtt_extent extent, const struct rt_bytes *entries, uint8_t *to);
 
 #endif

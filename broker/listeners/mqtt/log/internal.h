@@ -87,7 +87,8 @@ struct mqtt_payloads {
 void mqtt_payloads_init(struct mqtt_log *log);
 void mqtt_payloads_fini(struct mqtt_log *log);
 rt_err mqtt_payloads_apply(struct mqtt_log *log, const struct mqtt_record *record);
-// Frees what no part holds. Returns false if a payload lies outside of these entries.
+// Frees the payloads that no feature holds. Returns false if a payload lies outside of these
+// entries.
 bool mqtt_payloads_settle(struct mqtt_log *log, uint64_t first, uint64_t last);
 // The first entry that a payload needs, or that of the open batch.
 uint64_t mqtt_payloads_first_entry(const struct mqtt_log *log);
@@ -176,7 +177,7 @@ static inline struct mqtt_log *mqtt_log_of(const struct mqtt_shard *shard) {
     return rt_container_of(shard, struct mqtt_log, shard);
 }
 
-// A part that does not exist has no functions.
+// A feature that does not exist gets a kind without functions.
 static inline const struct mqtt_part_kind *mqtt_log_kind(const struct mqtt_log *log,
                                                          unsigned part) {
     static const struct mqtt_part_kind none = {0};

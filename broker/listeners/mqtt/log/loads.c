@@ -24,7 +24,8 @@ struct mqtt_loading {
     struct mqtt_payload *payloads[];
 };
 
-// A pass may move the payload while it is being read.
+// A payload to read. It has its own copy of the extent, since a pass may move the payload
+// meanwhile.
 struct want {
     struct mqtt_payload *payload;
     struct mqtt_extent extent;
@@ -37,7 +38,7 @@ struct run {
     uint64_t first, last;  // entries
 };
 
-// The cached payloads of its loads are pinned.
+// A round of reads. The cached payloads of its loads are pinned.
 struct mqtt_round {
     struct rt_list loadings;
     struct want *wants;
@@ -166,7 +167,7 @@ static int want_compare(const void *left, const void *right) {
     return (a->extent.entry > b->extent.entry) - (a->extent.entry < b->extent.entry);
 }
 
-// Returns the number of their payloads.
+// Moves waiting loads into the round, up to `bytes_max`. Returns the number of their payloads.
 static size_t loadings_admit(struct mqtt_loads *self, size_t bytes_max) {
     size_t count = 0, bytes = 0;
     while (bytes < bytes_max && !rt_list_is_empty(&self->waiting)) {

@@ -15,12 +15,14 @@ enum {
     // by HASTE times `pass_bytes_min`.
     INTERVAL_MIN_MS = 10000,
     HASTE = 16,
-    // The size of the state is known only from a pass. So after this time there is one if the log
-    // has grown by a share of it, which is all that the end of many sessions writes.
+    // The size of the state is known only from a pass. So after this time a pass begins if the log
+    // has grown by 1/REVIEW_SHARE of that size, since the end of many sessions writes no more than
+    // that.
     REVIEW_MS = 60000,
     REVIEW_SHARE = 8,
     LEDGER_SHARE = 8,  // a ledger is not replaced before it has this share of the log
-    // A ledger counts as this share of `pass_bytes_min`, since each restart leaves a small one.
+    // Each ledger counts as `pass_bytes_min` divided by this, since each restart leaves a small
+    // one.
     LEDGER_COST_SHARE = 4,
     STEP_SHARE = 8,  // of `pass_bytes_min`
     COPY_STEP_COUNT = 1024,
@@ -110,7 +112,7 @@ static bool payload_images_write(struct mqtt_log *log, bool is_first_step) {
     return true;
 }
 
-// Returns whether the part has written its last image.
+// Returns whether the feature has written its last image.
 static bool part_step(struct mqtt_log *log) {
     struct mqtt_passes *self = &log->passes;
     const struct mqtt_part_kind *kind = mqtt_log_kind(log, self->part);
@@ -183,10 +185,11 @@ static void copy_step(struct mqtt_waiter *waiter) {
     struct mqtt_payload *oldest[COPY_STEP_COUNT];
     size_t count = oldest_collect(log, oldest);
     if (!count || !is_wasteful(log, oldest[0]->entry)) return images_begin(log);
-    // The ledger could not be replaced, so a copy would free nothing.
+    // The log still has only one ledger, since it could not be replaced, so a copy would free
+    // nothing.
     if (broker_own_log_extent(log->machine, oldest[0]->entry).ledgers == 1)
         return images_begin(log);
-    // Until the pass ends, a replay would have to read the copies.
+    // Limits the copying per pass: until the pass ends, a replay would have to read the copies.
     self->has_more_to_copy = self->copied_bytes >= self->copy_limit;
     if (self->has_more_to_copy) return images_begin(log);
     rt_timer_after(&self->timer, COPY_TIMEOUT_MS * RT_NS_PER_MS);

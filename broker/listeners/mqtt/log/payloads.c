@@ -98,7 +98,7 @@ struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard,
 
 struct rt_bytes mqtt_payload_bytes(struct mqtt_shard *shard, struct mqtt_payload *payload) {
     assert(payload->cached);
-    // This makes it the most recently used one.
+    // Unpinning again makes the payload the most recently used one.
     if (rt_list_is_linked(&payload->cached->link)) mqtt_cache_unpin(shard->shards->cache, payload);
     return RT_BYTES(payload->cached->bytes, payload->size);
 }

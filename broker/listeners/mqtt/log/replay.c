@@ -28,7 +28,7 @@ static rt_err own_record_apply(struct mqtt_log *log, const struct mqtt_record *r
     }
 }
 
-// A part of a later release does no harm as long as it has no records.
+// An unknown feature of a later release does no harm as long as it has no records.
 static rt_err part_begin(struct mqtt_replay *self, struct rt_bytes body) {
     struct rt_reader r = rt_reader_over(body);
     uint64_t part = rt_read_varint(&r);
@@ -71,7 +71,7 @@ static rt_err entry_decode(struct rt_bytes bytes, struct mqtt_entry *entry, stru
     return err ? rt_why_set(why, err, "An entry of the log is damaged") : RT_OK;
 }
 
-// A batch that its owner could not finish is followed by the first entry of another one.
+// Drops a batch that its owner could not finish: the first entry of another batch follows it.
 static rt_err entry_replay(struct mqtt_log *log, struct rt_bytes bytes, struct rt_why *why) {
     struct mqtt_replay *self = &log->replay;
     struct mqtt_entry entry;

@@ -32,7 +32,8 @@
 #include "broker/service/listener.h"
 #include "broker/service/rpc/remote.h"
 
-// These numbers are stored. Parts open and start in this order, and close in the opposite one.
+// These values are stored, so they must not change. Features open and start in this order, and
+// close in the opposite one.
 enum mqtt_part {
     MQTT_PART_LOG = 0,  // the log's own records
     MQTT_PART_PUBLISHING = 1,
@@ -48,24 +49,26 @@ struct mqtt_shard;
 // Every function but `open` and `close` may be NULL. `state` is the result of `open`.
 struct mqtt_part_kind {
     void *(*open)(struct mqtt_shard *shard);  // returns an empty state
-    // Changes the state by a record or an image, and adds no record. `type` is the part's own, and
-    // `body` is borrowed. After an error, for bytes that are not understood, the shard never
+    // Applies a record or an image to the state, and adds no record. `type` is the feature's own,
+    // and `body` is borrowed. If it fails because the bytes are not understood, the shard never
     // serves.
     rt_err (*apply)(void *state, uint8_t type, struct rt_bytes body);
-    // The replay of all parts has ended. From now on the part may add records and start timers.
+    // Called when the replay of all features has ended. From now on the feature may add records and
+    // start timers.
     void (*start)(void *state);
     // One step of a pass: adds images until mqtt_shard_step_is_full(), and no other records.
     // Returns true after the last image. A pass that has begun ends, unless the shard closes.
     bool (*write_images)(void *state, bool is_first_step);
-    // Records are about to be stored, and the part may add some that belong to them.
+    // Called before records are stored. The feature may add some that belong with them.
     void (*seal)(void *state);
-    // mqtt_shard_stored() has grown, and the pressure may have fallen. Runs after the waiters.
+    // Called when mqtt_shard_stored() has grown, and the pressure may have fallen. Runs after the
+    // waiters.
     void (*stored)(void *state);
-    // A call from mqtt_shard_call(), which the part answers at once or later.
+    // Serves a call from mqtt_shard_call(). The feature replies at once or later.
     void (*serve)(void *state, struct broker_remote_request *request);
-    // Frees the state at once, also without `start`, in a callback of its own. The part drops its
-    // payloads and abandons its operations. Waiters and loads are cancelled already. It adds no
-    // record and answers no call.
+    // Frees the state at once, in a callback of its own, even if `start` never ran. The feature
+    // drops its payloads and abandons its operations. Waiters and loads are cancelled already. It
+    // adds no record and answers no call.
     void (*close)(void *state);
 };
 
@@ -99,7 +102,7 @@ uint32_t mqtt_shards_count(const struct mqtt_shards *shards);  // in the cluster
 
 // ONE SHARD
 
-// Parts only read it.
+// Read-only for features.
 struct mqtt_shard {
     struct mqtt_shards *shards;
     struct rt_loop *loop;
@@ -110,8 +113,8 @@ struct mqtt_shard {
     uint64_t opened_ns;            // loop time; the former owner was fenced before
     bool is_serving;               // false during the replay and in `close`
     bool was_recovered;            // the cluster has a recovery record (broker/records/recovery.h)
-    // No part has stored a record since that recovery, so devices may be ahead of the state. The
-    // parts react in `start`, whose records are stored together.
+    // Set if no feature has stored a record since that recovery, so devices may be ahead of the
+    // state. The features react in `start`, whose records are stored together.
     bool is_rolled_back;
     void *parts[MQTT_PART_COUNT];  // their states
     struct rt_list link;           // in `serving`
@@ -132,12 +135,13 @@ struct rt_writer *mqtt_record_begin(struct mqtt_shard *shard, enum mqtt_part par
 struct rt_writer *mqtt_image_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type);
 void mqtt_record_end(struct mqtt_shard *shard);
 bool mqtt_shard_step_is_full(const struct mqtt_shard *shard);
-// Has the log store something, also without a record. Once that is stored, this broker has owned
-// the shard at the time of this call.
+// Makes the log write something, even without a record. Once that is stored, it proves that this
+// broker owned the shard at the time of this call.
 void mqtt_shard_touch(struct mqtt_shard *shard);
 // Asks for a pass within some seconds, after which no replay reads the records up to here.
 void mqtt_shard_want_pass(struct mqtt_shard *shard);
-// Several MiB wait for storage. Parts then take no new work, until their `stored` finds it false.
+// Whether several MiB wait for storage. Features then take no new work, until this is false in
+// their `stored`.
 bool mqtt_shard_is_pressed(const struct mqtt_shard *shard);
 
 // WAITING. Marks grow, and begin at 0 in each life of a shard.
@@ -149,9 +153,9 @@ uint64_t mqtt_shard_stored(const struct mqtt_shard *shard);
 // The number of the newest stored entry. Unlike a mark, it grows over all lives of the shard.
 uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard);
 
-// THE LEASE. A broker that has lost the shard learns that only from a failed write. It may act
-// without a write for this time after its last stored one, and the next owner waits as long before
-// it does anything that such an act must not follow.
+// THE LEASE. A broker that has lost the shard learns that only from a failed write. So it may act
+// without a write only for this long after its last stored one. The next owner waits as long before
+// it does anything that must come after all such acts.
 
 enum { MQTT_LEASE_MS = 2000 };
 // Returns 0 while the lease holds, or else the mark that renews it. Also renews it ahead of time.
@@ -170,7 +174,7 @@ void mqtt_shard_wait(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
                      void (*done)(struct mqtt_waiter *waiter));
 void mqtt_waiter_cancel(struct mqtt_waiter *waiter);  // harmless if it does not wait
 
-// CALLS TO A PART of a shard on any loop or broker, by the rules of remote.h
+// CALLS TO A FEATURE of a shard on any loop or broker, by the rules of remote.h
 
 // The caller has set `bytes` and `done`, and may use broker_remote_call_abandon(). `placement` may
 // also be the index of a shard.

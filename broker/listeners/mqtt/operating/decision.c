@@ -25,7 +25,7 @@ static rt_err operation_check(const struct mqtt_job *job, const struct mqtt_acto
     }
 }
 
-// For a decision that no stored rule has made.
+// Returns the reason for a decision that no stored rule has made.
 static const char *reason_of(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                              bool is_allowed) {
     const struct broker_role_names names = {.role = actor->role};

@@ -264,7 +264,7 @@ static void session_check(json_t *findings, const json_t *session) {
     }
 }
 
-// Looks at the rule that takes all names of a filter or name, if there is one.
+// Checks the rule that covers all names of a filter or name, if there is one.
 static void mapping_check(json_t *findings, const struct mqtt_rules *rules, const char *filter) {
     const struct mqtt_rule *rule = rules->document.rules;
     struct rt_bytes group, inner;
@@ -278,7 +278,8 @@ static void mapping_check(json_t *findings, const struct mqtt_rules *rules, cons
                     rule - rules->document.rules + 1, filter);
 }
 
-// A subscription may be granted although its only name is denied.
+// Checks a filter without wildcards as a delivery, since a subscription may be granted although its
+// only name is denied.
 static rt_err filter_permission(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                                 struct rt_bytes filter) {
     const struct mqtt_message message = {.topic = filter, .published_ms = UINT64_MAX};

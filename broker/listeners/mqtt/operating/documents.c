@@ -46,7 +46,8 @@ static rt_err ends_change(struct broker_document_edit *edit, json_t *document, s
     return RT_OK;
 }
 
-// Producers of other protocols may use the new rules once the operator has the answer.
+// Replies once all shards follow the new rules, since producers of other protocols may use them as
+// soon as the operator has the reply.
 static void change_finish(struct mqtt_job *job) {
     struct mqtt_document document;
     bool has_rules = json_is_array(json_object_get(job->result, "rules"));

@@ -32,7 +32,7 @@ void mqtt_job_answer(struct mqtt_job *job, json_t *answer) {
 
 static void on_rules(struct mqtt_rules_watch *watch) {
     struct mqtt_job *job = rt_container_of(watch, struct mqtt_job, watch);
-    // The rules may change during a later step.
+    // Ignores a change of the rules during a later step of the job.
     if (!broker_fan_out_is_active(&job->shards)) broker_steps_resume(&job->steps);
 }
 

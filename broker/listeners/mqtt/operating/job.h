@@ -49,7 +49,7 @@ void mqtt_job_answer(struct mqtt_job *job, json_t *answer);
 
 // STEPS. Each either calls `next` in a later turn, or refuses the job.
 
-// Sets `watch.rules`, which has every change that was made before.
+// Sets `watch.rules` to rules that include every earlier change.
 void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next);
 // `placement` may be the index of a shard. The job is refused if the shard gives no answer.
 void mqtt_job_ask_shard(struct mqtt_job *job, const char *ask, uint32_t placement,

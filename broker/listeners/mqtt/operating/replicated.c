@@ -1,6 +1,6 @@
-// The rules and the permission patterns of a namespace as definitions that travel to its other
-// clusters. Each kind has one key, the member of the document. Former rules stay here: they name
-// positions in this cluster's topics.
+// The rules and the permission patterns of a namespace as definitions that are replicated to its
+// other clusters. Each kind has one key, the member of the document. Former rules are not
+// replicated: they name positions in this cluster's topics.
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
 #include "broker/service/definitions/definitions.h"
@@ -62,7 +62,7 @@ static void on_document(struct broker_steps *steps, rt_err err) {
     operation_end(self, RT_OK, NULL);
 }
 
-// A key of the other kind must not pass, since only one of them is replicated by default.
+// Refuses the key of the other kind, since only one of the two kinds is replicated by default.
 static void member_read(struct broker_definition_worker *worker, const char *key) {
     if (strcmp(worker->key, key) != 0) return broker_definition_done(worker, RT_ENOTFOUND, NULL);
     struct operation *self = operation_new(worker);

@@ -1,10 +1,10 @@
-// Passes a stored message on to the queues that are bound to amq.topic. Its result waits for them.
-// So after a crash the device repeats the message, or the next owner of the shard repeats its
-// intent, which the queues recognise by the identity.
+// Forwards a stored message to the queues that are bound to amq.topic. The message's result waits
+// for them. So after a crash the device repeats the message, or the shard's next owner repeats its
+// intent, and the queues recognise the repeat by its identity.
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
 
-// A restored cluster may use a sequence id again, so the time belongs to the identity.
+// The identity includes the time, since a restored cluster may reuse a sequence id.
 static uint64_t identity_of(const struct mqtt_outgoing *outgoing, uint64_t published_ms) {
     const struct rt_bytes producer = rt_buf_bytes(&outgoing->publisher->producer_name);
     return rt_siphash(outgoing->sequence, published_ms, producer) | 1;
@@ -19,7 +19,7 @@ static void on_stalled(struct broker_exchange_call *call) {
     if (publisher->was_full) rt_flush_later(publisher->shard->loop, &publisher->step);
 }
 
-// A publisher without stalled messages has room for some, so it need not ask.
+// A publisher without stalled messages can take some, so it skips the check.
 bool mqtt_forwarding_is_congested(struct mqtt_publisher *publisher,
                                   const struct mqtt_message *message) {
     struct broker_topic_exchange *exchange = publisher->publishing->exchange;
@@ -46,7 +46,8 @@ void mqtt_forwarding_start(struct mqtt_outgoing *outgoing, bool is_copy,
     if (!mqtt_rules_forward_any(rules, by_default) || !exchange->may_route(exchange, space)) return;
     const struct mqtt_message message = mqtt_outgoing_message(outgoing);
     if (!mqtt_name_is_forwarded(rules, by_default, message.topic)) return;
-    // The next connection of its client would wait behind a will.
+    // A will does not wait for a full queue, since its client's next connection would wait behind
+    // it.
     const bool is_will = outgoing->intent && !outgoing->intent->packet_id;
     const struct broker_exchange_message forwarded = {
         .name = message.topic,

@@ -5,7 +5,8 @@
 #include "broker/listeners/mqtt/publishing/state.h"
 
 enum {
-    // A message takes kilobytes on its way to the bookies, and long turns would starve the feed.
+    // Limits the messages in flight: each takes kilobytes on its way to the bookies, and long turns
+    // would starve the feed.
     SENT_MAX = 512,
     QUIET_FAILURES = 8  // a topic that moves fails a few attempts
 };
@@ -35,8 +36,8 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     self->next_sequence = self->epoch << MQTT_EPOCH_SHIFT;
 }
 
-// A partition does not know that the shard has moved before the next owner's first message. So a
-// message needs the lease.
+// Gives a message its sequence id. It is sent only under the shard's lease, since a partition
+// learns that the shard has moved only from the next owner's first message.
 static void message_number(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
     struct mqtt_publishing *self = line->publishing;
     if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) epoch_begin(self, 0);
@@ -124,9 +125,9 @@ static void failure_handle(struct mqtt_line *line) {
 
 // SENDING
 
-// The receipt counts only after a write to the shard's log. A former owner gets that of a duplicate
-// for messages that were never stored, once its successor has used higher ids. After its lease it
-// may get one from a topic that the successor has stopped reading.
+// Makes a receipt count only after a write to the shard's log. Once its successor has used higher
+// ids, a former owner gets "duplicate" receipts for messages that were never stored. After its
+// lease it may also get a receipt from a topic that the successor has stopped reading.
 static void receipt_prove(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
     mqtt_shard_touch(self->shard);
     outgoing->mark = mqtt_shard_mark(self->shard);
@@ -192,8 +193,9 @@ static void numbered_send(struct mqtt_line *line, const struct mqtt_rules *rules
 
 // THE WRITER
 
-// The partition may know higher ids than the shard has given out: if the shard's log was deleted or
-// restored, or if this broker has lost the shard and so cannot store the new epoch.
+// Starts a new epoch if the partition knows higher ids than the shard has given out. That happens
+// if the shard's log was deleted or restored, or if this broker has lost the shard, and then cannot
+// store the new epoch.
 static void on_opened(struct broker_writer_owner *owner,
                       const struct broker_handle_result *result) {
     struct mqtt_line *line = rt_container_of(owner, struct mqtt_line, owner);

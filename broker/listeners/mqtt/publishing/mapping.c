@@ -1,6 +1,6 @@
-// Keeps the order of an MQTT topic whose messages change their partition. Shards read partitions
-// side by side. So new rules, or a new number of partitions, are used only when the earlier
-// messages are stored and all shards were offered them. The log has what is in use, for the next
+// Keeps the order of an MQTT topic whose messages change their partition. Shards read partitions in
+// parallel. So new rules, or a new number of partitions, are used only when the earlier messages
+// are stored and have been offered to all shards. The log records the mapping in use, for the next
 // owner.
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
@@ -21,7 +21,8 @@ static struct mqtt_used_mapping *used_find(const struct mqtt_publishing *self, u
     return used;
 }
 
-// RECORDS. 0.3 takes one for an epoch, so the real epoch follows it.
+// RECORDS. Release 0.3 reads a mapping's record as an epoch, so a record with the real epoch
+// follows it.
 
 void mqtt_mappings_apply(struct mqtt_publishing *self, uint64_t number) {
     uint32_t key = (uint32_t)(number >> VALUE_BITS);
@@ -97,7 +98,8 @@ void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publ
     rt_timer_init(&mapping->timeout, publisher->shard->loop, on_timeout, "mqtt.mapping");
 }
 
-// Shards answer only while they have the rules of the call.
+// Restarts the catch-up if the rules have changed, since shards reply only while they have the
+// rules of the call.
 static void catch_up_ensure(struct mqtt_mapping *self) {
     const struct mqtt_publisher *publisher = self->publisher;
     uint32_t digest = mqtt_rules_digest(mqtt_feed_rules(publisher->feed));

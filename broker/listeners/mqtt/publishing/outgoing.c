@@ -68,8 +68,9 @@ void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoin
     rt_write_signed_varint(w, partition);
 }
 
-// Gives the refusal to all callers that wait for the intent. Moves its own waiters to the client's
-// intent before it, or without one to `due`. The record frees the intent and its message.
+// Ends an intent. A refusal goes to all callers that wait for it. Its own waiters move to the
+// client's previous intent, or to `due` if there is none. Applying the record frees the intent and
+// its message.
 static void intent_end(struct mqtt_intent *intent, uint8_t code, struct rt_list *due) {
     struct mqtt_shard *shard = intent->outgoing->publisher->shard;
     const struct rt_list *all = &intent->sender->intents;
@@ -135,8 +136,9 @@ void mqtt_outgoings_free(struct rt_list *list) {
         mqtt_outgoing_free(rt_container_of(node, struct mqtt_outgoing, link));
 }
 
-// Messages that wait for a full queue leave room for those of other devices. New ones for that
-// queue are refused long before they reach this limit.
+// Returns the bytes that count as pressure. Messages that wait for a full queue are left out up to
+// a limit, so that other devices can go on. New ones for that queue are refused long before that
+// limit.
 static size_t pressing_bytes(const struct mqtt_publisher *publisher) {
     const size_t most = STALLED_FACTOR * publisher->bytes_max;
     return publisher->messages.bytes -

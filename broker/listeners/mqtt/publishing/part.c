@@ -1,4 +1,4 @@
-// Publishing as a part of its shard: records, images, and the intents that a replay has found.
+// Publishing as a feature of its shard: records, images, and the intents that a replay has found.
 #include "broker/listeners/mqtt/publishing/state.h"
 
 // RECORDS
@@ -18,7 +18,7 @@ static rt_err intent_apply(struct mqtt_publishing *self, uint64_t number, struct
     return RT_OK;
 }
 
-// The intent moves to the end of the table, which so keeps the order of the sequence ids.
+// Moves the intent to the end of the table, which thus stays in the order of the sequence ids.
 static rt_err binding_apply(struct mqtt_publishing *self, struct mqtt_intent *intent,
                             struct rt_reader *r) {
     uint64_t sequence = rt_read_varint(r);

@@ -195,7 +195,7 @@ static struct mqtt_outgoing *intent_add(struct mqtt_publisher *publisher,
     return mqtt_intent_find(publisher->publishing, number)->outgoing;
 }
 
-// `packet_id` NULL: the message is plain.
+// `packet_id` is NULL for a plain message, which has no intent.
 static uint8_t message_take(struct mqtt_publisher *publisher, const struct mqtt_message *message,
                             const uint16_t *packet_id, struct mqtt_publish *publish,
                             mqtt_published_fn *done) {
@@ -230,7 +230,7 @@ uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_me
 
 // PUBLISHERS
 
-// The feed or a mapping has changed, or results have come that the publisher waits for.
+// Called when the feed or a mapping has changed, or results have come that the publisher waits for.
 static void publisher_step(struct rt_flush *flush) {
     struct mqtt_publisher *publisher = rt_container_of(flush, struct mqtt_publisher, step);
     if (!mqtt_feed_rules(publisher->feed)) return;

@@ -18,12 +18,12 @@ extern const struct mqtt_part_kind mqtt_part_publishing;
 struct mqtt_shard;
 struct mqtt_publisher;  // of one namespace for one shard; it lives as long as the shard
 
-// `space` is a valid "tenant/namespace". Also during a replay.
+// Returns the publisher of `space`, a valid "tenant/namespace". May also be called during a replay.
 struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_bytes space);
 
 struct mqtt_publish;
-// `code` 0: a quorum of bookies has the message. Otherwise it is a reason code for PUBACK, and
-// sending the message again would not help.
+// If `code` is 0, a quorum of bookies has the message. Otherwise it is a reason code for PUBACK,
+// and sending the message again would not help.
 typedef void mqtt_published_fn(struct mqtt_publish *publish, uint8_t code);
 struct mqtt_publish {  // private; zeroed or used before
     mqtt_published_fn *done;
@@ -36,8 +36,8 @@ struct mqtt_publish {  // private; zeroed or used before
 // once; `done` is not called then. `publish` may be NULL if no result is needed.
 uint8_t mqtt_publish_start(struct mqtt_publisher *publisher, const struct mqtt_message *message,
                            struct mqtt_publish *publish, mqtt_published_fn *done);
-// The same for QoS 2 and wills. It adds an intent to the shard's log within the call. Once that
-// record is stored, this or a later owner of the shard stores the message, exactly once.
+// Like mqtt_publish_start, for QoS 2 and wills. Adds an intent to the shard's log within the call.
+// Once that record is stored, this or a later owner of the shard stores the message, exactly once.
 uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_message *message,
                           uint16_t packet_id, struct mqtt_publish *publish,
                           mqtt_published_fn *done);

@@ -14,7 +14,7 @@
 #include "broker/service/topic_exchange.h"
 #include "runtime/hash.h"
 
-// These numbers are stored. README.md has the bodies.
+// These record types are stored, so they must not change. README.md describes the bodies.
 enum mqtt_publishing_record {
     MQTT_PUBLISHING_EPOCH = 1,
     MQTT_PUBLISHING_INTENT = 2,
@@ -24,7 +24,7 @@ enum mqtt_publishing_record {
 
 enum { MQTT_EPOCH_SHIFT = 40 };  // a sequence id is the epoch and a counter of this many bits
 
-// About the memory of an outlet, and that of a line with its writer.
+// The approximate memory of an outlet, and of a line with its writer.
 enum { MQTT_OUTLET_BYTES = 1 << 10, MQTT_LINE_BYTES = 3 << 10 };
 
 #define MQTT_MAPPING_BIT (UINT64_C(1) << 63)  // in the record of an epoch: it is a mapping
@@ -99,7 +99,8 @@ struct mqtt_line {
     struct mqtt_outlet *outlet;
     struct mqtt_publishing *publishing;
     int32_t partition;  // -1: the topic has none
-    // Its messages, from the oldest on: given to the writer, with a sequence id, without one.
+    // The line's messages, oldest first: those given to the writer, those with a sequence id, and
+    // those without one.
     struct rt_list sent, numbered, waiting;
     unsigned sent_count;  // of messages whose result the writer owes
     struct rt_list gated_link;
@@ -158,7 +159,8 @@ void mqtt_mappings_free(struct mqtt_publishing *self);
 void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publisher,
                        struct rt_bytes topic);
 void mqtt_mapping_fini(struct mqtt_mapping *mapping);
-// If not, messages wait, and the caller calls the next function in each step of the publisher.
+// Whether `value` is the one in use. If not, messages wait, and the caller calls
+// mqtt_mapping_change in each step of the publisher.
 bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value);
 // `is_drained`: all messages that have passed the mapping have their results.
 void mqtt_mapping_change(struct mqtt_mapping *mapping, bool is_drained);
@@ -176,7 +178,7 @@ void mqtt_forwarding_abandon(struct mqtt_outgoing *outgoing);
 // The caller writes the encoded message of this size.
 struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t size);
 struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing);
-// Has the feed read the topic until the message has its result.
+// Makes the feed keep reading the topic until the message has its result.
 void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes topic);
 // Called in the order of the receipts, before the message is finished.
 void mqtt_outgoing_forward(struct mqtt_outgoing *outgoing, bool is_copy);

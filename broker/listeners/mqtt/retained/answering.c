@@ -1,6 +1,5 @@
-// Answers the questions of a shard: waits for the feed, selects messages, loads them, and replies.
-// The answer does not wait for the log, since the feed offers a message again if its record is
-// lost.
+// Serves another shard's requests: waits for the feed, selects messages, loads them, and replies.
+// The reply does not wait for the log, since the feed offers a message again if its record is lost.
 #include "broker/listeners/mqtt/retained/internal.h"
 #include "broker/listeners/mqtt/retained/questions.h"
 #include "broker/service/rpc/remote_wire.h"
@@ -52,7 +51,7 @@ static struct mqtt_payload **payloads_of(const struct answering *self) {
 
 // REPLYING
 
-// The part of some bytes that a reply has.
+// The range of some bytes that goes into a reply.
 struct window {
     uint64_t skipped, left;
 };
@@ -88,7 +87,8 @@ static void answer_send(struct mqtt_payload_load *load) {
 static void payload_select(struct answering *self, struct item *item,
                            struct mqtt_payload *payload) {
     const struct mqtt_retained_cut *cut = &item->question.cut;
-    // The next life of the shard may give the number of a lost payload to another one.
+    // The tag includes the epoch, since the shard's next life may give a lost payload's number to
+    // another one.
     uint64_t tag = (self->space->retained->shard->epoch << TAG_EPOCH_SHIFT) + payload->number;
     bool continues = !item->count && cut->tag == tag && cut->size < payload->size;
     uint64_t sent = continues ? cut->size : 0, size = payload->size - sent;
@@ -124,7 +124,8 @@ static void item_select(struct answering *self, struct item *item,
     self->bytes += item->reply.next.size;
 }
 
-// Runs as work of the tenant. It waits for memory only behind other answers, which give it back.
+// Runs as work of the tenant. Waits for memory only while other replies hold some, which they will
+// free.
 static void items_select(struct rt_account_wait *turn) {
     struct answering *self = rt_container_of(turn, struct answering, turn);
     struct mqtt_usage *pages = &self->space->pages;

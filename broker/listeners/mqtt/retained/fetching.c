@@ -1,5 +1,5 @@
-// Fetches a page of a scan from one shard after the other. The fetches that have a question for the
-// same shard share a channel, which sends them in one call.
+// Fetches a page of a scan from one shard after the other. Fetches that have a request for the same
+// shard share a channel, which sends them in one call.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/retained/internal.h"
@@ -35,7 +35,7 @@ struct mqtt_retained_channel {
     struct rt_timer timer;  // starts the next call, or gives up the running one
 };
 
-// ARRIVALS are remembered as long as a fetch runs that is older.
+// ARRIVALS are remembered as long as an older fetch is running.
 
 struct mqtt_retained_arrival {
     uint64_t topic;  // its hash
@@ -107,7 +107,8 @@ static void fetching_charge(struct mqtt_fetching *self) {
     self->charged_bytes = bytes;
 }
 
-// The answering shards will know each value that this one has passed so far.
+// Records this shard's feed positions, so that the replying shards will know each value that it has
+// passed on so far.
 static void fetching_stamp(struct mqtt_fetching *self) {
     struct mqtt_retained_space *space = self->space;
     rt_buf_clear(&self->awaited);
@@ -125,8 +126,9 @@ static void cursor_write(struct rt_buf *cursor, uint32_t shard, struct rt_bytes 
     broker_sized_write(&w, from);
 }
 
-// Lets the next page begin with this topic, since only its shard knows whether the arrival has
-// replaced the fetched value. It leaves out a newer one only if `subscribed` names its partition.
+// Makes the next page begin with this topic, since only its shard knows whether the arrival has
+// replaced the fetched value. That shard omits a newer value only if `subscribed` names its
+// partition.
 static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
                             const struct mqtt_retained_arrival *arrival) {
     self->shard = mqtt_placement(self->space->name, topic) % self->space->retained->shard->count;
@@ -135,8 +137,9 @@ static void fetching_rewind(struct mqtt_fetching *self, struct rt_bytes topic,
     mqtt_positions_extend(&self->subscribed, arrival->source, arrival->position);
 }
 
-// A busy topic would spoil page after page. So it is fetched alone, which takes only one call, and
-// after growing pauses. Returns false if the page does not begin with a topic that has arrived.
+// Refetches the page's first topic if a value of it has arrived; returns false otherwise. The topic
+// is fetched alone, in one call and after growing pauses, since a busy topic would invalidate page
+// after page.
 static bool fetching_repeat(struct mqtt_fetching *self) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
     struct mqtt_message first;
@@ -183,7 +186,7 @@ static void fetching_finish(struct mqtt_fetching *self) {
     fetching_free(self);
 }
 
-// Returns false, with the whole messages as they were before, if the reply is invalid.
+// Returns false if the reply is invalid, and then leaves the complete messages as they were.
 static bool reply_take(struct mqtt_fetching *self, struct rt_reader *answer) {
     const struct mqtt_retained_reply reply = mqtt_retained_reply_read(answer);
     size_t whole_size = self->messages.size - self->cut.size, count = self->count;
@@ -246,7 +249,7 @@ static void channel_free(struct mqtt_retained_channel *self) {
     rt_free(self);
 }
 
-// Questions without a reply are the first of the next call.
+// Requests without a reply go first in the next call.
 static void channel_requeue(struct mqtt_retained_channel *self) {
     rt_list_each_safe (node, &self->asked) {
         struct mqtt_fetching *fetching = rt_container_of(node, struct mqtt_fetching, channel_link);
@@ -286,7 +289,8 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
         struct mqtt_fetching *fetching =
             rt_container_of(self->asked.next, struct mqtt_fetching, channel_link);
         fetching_charge(fetching);
-        // A cut message ends the answer. It goes on first, so that cut ones do not pile up.
+        // A cut message ends the reply. Its fetch continues first, so that cut messages do not pile
+        // up.
         if (fetching->cut.size && fetching->fetch && !is_page_complete(fetching)) break;
         rt_list_remove(&fetching->channel_link);
         fetching->is_asked = false;

@@ -4,7 +4,8 @@
 
 #include "proto/mqtt/names.h"
 
-// The separator comes before every byte of a level, so a topic is followed by all topics below it.
+// Compares names with "/" sorted before every other byte, so that a topic is followed by all topics
+// below it.
 static int name_compare(struct rt_bytes a, struct rt_bytes b) {
     size_t common = a.size < b.size ? a.size : b.size, i = 0;
     while (i < common && a.data[i] == b.data[i]) i++;
@@ -27,7 +28,7 @@ struct mqtt_retained_topic *mqtt_retained_insert(struct mqtt_retained_index *ind
     topic->name_size = (uint16_t)name.size;
     memcpy(topic->name, name.data, name.size);
     while (*at && (*at)->priority > priority) at = &(*at)->children[is_behind(name, *at)];
-    // The tree whose place it takes is split into its two children.
+    // Splits the subtree that the new topic replaces into the topic's two children.
     struct mqtt_retained_topic **ends[] = {&topic->children[0], &topic->children[1]};
     for (struct mqtt_retained_topic *rest = *at; rest;) {
         bool goes_right = !is_behind(name, rest);
@@ -93,7 +94,7 @@ static struct mqtt_retained_topic *seek_joined(const struct mqtt_retained_search
     return seek(search->index, rt_buf_bytes(search->scratch), true);
 }
 
-// Returns the first topic that may match behind a name that does not.
+// Returns the first topic that may match, after a name that does not.
 static struct mqtt_retained_topic *mismatch_skip(const struct mqtt_retained_search *search,
                                                  struct rt_bytes name) {
     struct proto_mqtt_levels names = {.rest = name}, filters = {.rest = search->filter};
@@ -106,7 +107,7 @@ static struct mqtt_retained_topic *mismatch_skip(const struct mqtt_retained_sear
             order = proto_mqtt_level_is(wanted, '+') ? 0 : name_compare(level, wanted);
         if (order < 0) return seek_joined(search, RT_BYTES(name.data, at), wanted);
         if (order > 0 && !at) return NULL;
-        // The byte 0 leads behind all topics below the parent.
+        // Appending the byte 0 to the parent seeks past all topics below it.
         if (order > 0) return seek_joined(search, RT_BYTES(name.data, at - 1), RT_BYTES("", 1));
     }
     return seek(search->index, name, false);

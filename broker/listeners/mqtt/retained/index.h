@@ -49,7 +49,7 @@ struct mqtt_retained_topic *mqtt_retained_from(const struct mqtt_retained_index 
 struct mqtt_retained_topic *mqtt_retained_after(const struct mqtt_retained_index *index,
                                                 struct rt_bytes name);
 
-// The index must not change during a search. A later one goes on from the name of `next`.
+// The index must not change during a search. A later search continues from the name of `next`.
 struct mqtt_retained_search {
     const struct mqtt_retained_index *index;
     struct rt_bytes filter;            // valid, or empty for all names

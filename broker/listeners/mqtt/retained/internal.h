@@ -110,8 +110,8 @@ void mqtt_retained_room_answers_fini(struct mqtt_retained *retained);
 void mqtt_retained_serve(void *state, struct broker_remote_request *request);
 void mqtt_retained_answerings_fini(struct mqtt_retained *retained);
 
-// fetching.c
-// The shard's subscribers get a value of this topic, so running fetches have to ask for it again.
+// fetching.c. Called when the shard's subscribers get a value of this topic, so that running
+// fetches ask for it again.
 void mqtt_retained_arrived(struct mqtt_retained_space *space, const struct mqtt_offer *offer);
 void mqtt_retained_fetchings_fini(struct mqtt_retained_space *space);
 

@@ -1,5 +1,5 @@
 // What shards ask each other about retained messages. A call has a version, a namespace and
-// questions. Its answer has replies to the first of these, and at least to one. Pure.
+// requests. Its response has replies to the first few requests, at least one. Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_QUESTIONS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_QUESTIONS_H
 
@@ -13,7 +13,7 @@ enum {
     MQTT_RETAINED_PAGE_BYTES = 256 << 10
 };
 
-// A message that does not fit into an answer comes in several.
+// A message that does not fit into one response is cut, and sent in several.
 struct mqtt_retained_cut {
     uint64_t tag;   // names the message on its shard; 0: none is cut
     uint64_t size;  // of the part that was sent
@@ -30,7 +30,7 @@ void mqtt_retained_question_write(struct rt_writer *w,
                                   const struct mqtt_retained_question *question);
 struct mqtt_retained_question mqtt_retained_question_read(struct rt_reader *r);
 
-// It is followed by `size` bytes of encoded messages.
+// A reply is followed by `size` bytes of encoded messages.
 struct mqtt_retained_reply {
     struct rt_bytes next;  // the `from` of the next question; empty: the shard has no more
     bool continues;        // the bytes begin with the rest of the question's cut message

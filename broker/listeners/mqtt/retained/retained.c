@@ -1,4 +1,4 @@
-// The part of a shard for retained messages: what it takes from the feed, and what operators do.
+// A shard's feature for retained messages: what it takes from the feed, and what operators do.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/retained/internal.h"
@@ -20,8 +20,9 @@ static struct broker_version version_of(const struct mqtt_retained_topic *topic)
         .origin = topic->value.origin};
 }
 
-// A will is as old as its connection, or else that of a region which returns would replace what the
-// device has published elsewhere meanwhile. It is never older than a value of its own cluster.
+// Dates a will back to the start of its connection. Otherwise the will from a region that returns
+// would replace what the device has published elsewhere meanwhile. A will is never older than a
+// value of its own cluster.
 static struct broker_version version_offered(const struct mqtt_offer *offer,
                                              struct broker_version held) {
     const struct mqtt_message *message = offer->message;
@@ -60,7 +61,8 @@ static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     const struct broker_version version = version_offered(offer, version_of(held));
     if (is_outdated(held, offer, version)) return;
     uint64_t now_ms = mqtt_retained_now_ms(self);
-    // A producer whose clock is ahead must not keep others from replacing its message.
+    // Caps the time at now: a producer whose clock is ahead must not keep others from replacing its
+    // message.
     struct mqtt_retained_value value = {
         .source = offer->source,
         .position = offer->position,

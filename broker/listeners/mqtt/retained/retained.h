@@ -37,19 +37,20 @@ void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fe
 // Harmless if it is not under way. The caller's `close` cancels its fetches.
 void mqtt_retained_fetch_cancel(struct mqtt_retained_fetch *fetch);
 
-// ROOM. The shard of a topic limits the memory of retained messages, and the shard of a device
+// CAPACITY. The shard of a topic limits the memory of retained messages, and the shard of a device
 // asks it before the message is stored.
 
-// Returns true if the message may be stored without a question, and deducts it from the allowance.
+// Returns true if the message may be stored without asking its shard, and deducts it from the
+// allowance.
 bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space,
                                  const struct mqtt_message *message);
-// `done` runs once, in a later callback, and the question is gone then. A refusal is counted and
-// logged. A shard that does not answer is asked until it does.
+// Asks the topic's shard for capacity. `done` runs once, in a later callback, and the request is
+// gone then. A refusal is counted and logged. A shard that does not reply is asked until it does.
 struct mqtt_room_question *mqtt_retained_ask_room(struct mqtt_shard *shard, struct rt_bytes space,
                                                   struct rt_bytes topic,
                                                   void (*done)(void *context, bool has_room),
                                                   void *context);
-// The caller's `close` cancels its questions.
+// The caller's `close` must cancel its requests.
 void mqtt_room_question_cancel(struct mqtt_room_question *question);
 
 // FOR OPERATORS, about the messages of this shard

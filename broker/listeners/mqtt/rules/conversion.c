@@ -11,7 +11,8 @@
 #define OWN_PREFIX RT_BYTES_LITERAL("mqtt.")
 #define USER_PREFIX RT_BYTES_LITERAL("mqtt.user.")
 
-// Readers give up on a batch at a message with large metadata. Texts grow less than tenfold.
+// A message with more text than this is not batched, since readers give up on a batch at a message
+// with large metadata. The conversion grows texts less than tenfold.
 enum { BATCHED_TEXT_BYTES_MAX = 32 << 10 };
 enum { BYTE_ORDER_MARK = 0xfeff };
 
@@ -43,7 +44,8 @@ static const struct rt_bytes field_names[FIELDS] = {
     [WILL_SINCE] = NAME("mqtt.willSince"),
 };
 
-// Brokers act on properties that begin like this, so a device's own ones get USER_PREFIX.
+// Brokers act on properties with these prefixes, so a device's own properties that have one get
+// USER_PREFIX.
 static const struct rt_bytes reserved_prefixes[] = {
     NAME("mqtt."),       NAME("queue."),     NAME("geminga."),      NAME("entry.format"),
     NAME("amqp.header"), NAME("__MSG_PROP"), NAME("JMSExpiration"), NAME("JMSPriority")};
@@ -153,7 +155,7 @@ void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqt
 
 // FROM A DATA TOPIC. `properties` of the conversion is encoded as in MQTT 5.
 
-// Only superusers can use such a producer name.
+// Whether the producer is a shard of this namespace. Only superusers can use such a producer name.
 static bool is_from_device(const struct mqtt_rules *rules, struct rt_bytes producer) {
     const struct rt_bytes prefix = RT_BYTES_LITERAL(MQTT_PRODUCER_PREFIX);
     const struct rt_bytes space = mqtt_rules_space(rules),
@@ -188,7 +190,8 @@ static struct rt_bytes key_as_name(struct rt_bytes key, bool is_device) {
     return is_name && (is_device || is_safe_for_clients(key)) ? key : RT_BYTES(NULL, 0);
 }
 
-// A topic carries only the names that map to it, so its producers cannot speak for another topic.
+// Returns the MQTT name for a key. A topic carries only the names that map to it, so its producers
+// cannot impersonate another topic.
 static struct rt_bytes name_by_rules(const struct mqtt_document *document, struct rt_bytes topic,
                                      struct rt_bytes key) {
     if (key.size && mqtt_rule_reads(mqtt_document_rule(document, key), topic)) return key;
@@ -312,7 +315,8 @@ static void user_property_take(struct mqtt_conversion *conversion, struct rt_byt
 static void properties_take(struct mqtt_conversion *conversion,
                             const struct broker_message *message, bool is_device,
                             struct mqtt_message *out) {
-    // An application that copies a device's properties into its answer must not trigger No Local.
+    // Ignores these fields unless a device sent the message: an application that copies a device's
+    // properties into its reply must not trigger No Local.
     unsigned ignored = is_device ? 0 : 1u << CLIENT | 1u << ROLE | 1u << WILL_SINCE;
     for (size_t i = 0; i < message->properties_count; i++) {
         const struct proto_pulsar_property *property = &message->properties[i];

@@ -18,7 +18,7 @@ struct mqtt_conversion {  // private
 };
 void mqtt_conversion_fini(struct mqtt_conversion *conversion);
 
-// Feeds cannot read a message with very many properties, so a front refuses it.
+// Feeds cannot read a message with very many properties, so a gateway refuses it.
 enum { MQTT_PROPERTIES_MAX = 10000 };
 bool mqtt_message_has_too_many_properties(const struct mqtt_message *message);
 

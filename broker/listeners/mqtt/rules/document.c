@@ -67,7 +67,7 @@ static struct rt_bytes bytes_of(const json_t *text) {
     return RT_BYTES(json_string_value(text), json_string_length(text));
 }
 
-// A misspelled member, such as that for `deny`, must not be ignored.
+// Refuses unknown members, so that a misspelled one, such as for `deny`, is not ignored.
 static rt_err members_check(json_t *object, const char *known, struct rt_why *why) {
     if (!json_is_object(object)) return rt_why_set(why, RT_EINVAL, "it must be a JSON object");
     for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {

@@ -51,7 +51,7 @@ struct mqtt_document {
     struct broker_role_names set_by;  // the client that has set the rules
 };
 
-// `value` may be NULL. The result borrows from it and from the arena. RT_EINVAL: `why` names the
+// `value` may be NULL. The result borrows from it and from the arena. On RT_EINVAL, `why` names the
 // rule or pattern and its fault.
 rt_err mqtt_document_parse(const json_t *value, struct rt_bytes space, struct rt_arena *arena,
                            struct mqtt_document *document, struct rt_why *why);
@@ -75,7 +75,7 @@ struct broker_access mqtt_rule_access(const struct mqtt_rule *rule, enum broker_
 unsigned mqtt_level_reference_take(struct rt_bytes *rest);
 // Whether the topic is persistent, is no partition, and does not belong to the broker.
 bool mqtt_topic_can_hold_data(const struct broker_name *topic);
-// Whether a bridge of Mosquitto tells under this name that it is connected.
+// Whether a Mosquitto bridge reports its connection state under this name.
 bool mqtt_name_is_bridge_state(struct rt_bytes name);
 // Whether the name is $SYS or $share, or lies below them, and is not the state of a bridge.
 bool mqtt_name_is_reserved(struct rt_bytes name);

@@ -89,8 +89,9 @@ static json_t *spaces_of_setter(json_t *document, json_t *setter) {
     return spaces;
 }
 
-// A session may hold a message for any time. To judge it, a shard needs the grants of the namespace
-// that it came from, and for another tenant's also the setter of the rule that read it.
+// Keeps the sources of dropped rules, since a session may hold a message for any time. To check its
+// permission, a shard needs the grants of the namespace that it came from, and for another tenant's
+// namespace also the setter of the rule that read it.
 static void sources_add(json_t *document, struct rt_bytes space, const json_t *item) {
     struct rt_arena arena = {0};
     struct mqtt_document former;

@@ -30,7 +30,7 @@ void mqtt_former_rules_set_ends(json_t *document, const json_t *item, json_t *en
 // sources. Returns their number.
 size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t bytes_max);
 
-// What stays of the dropped items of one setter.
+// What is kept of the dropped former rules of one setter.
 struct mqtt_former_source {
     struct broker_role_names set_by;
     json_t *spaces;  // its keys are the other namespaces that the items read; may be NULL

@@ -58,7 +58,8 @@ static enum broker_verdict patterns_ask(const struct mqtt_rules *rules,
 
 // BY MQTT'S NAMES
 
-// RT_ENOTFOUND: neither Mosquitto's lines nor patterns speak of the role, so data topics decide.
+// Returns RT_ENOTFOUND if neither Mosquitto's lines nor patterns mention the role; data topics
+// decide then.
 static rt_err name_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                          enum broker_operation operation, struct rt_bytes name) {
     const struct broker_access access = {.action = BROKER_LOOKUP,
@@ -105,7 +106,8 @@ static rt_err levels_check(const struct mqtt_rules *rules, const struct mqtt_act
     return err;
 }
 
-// Another tenant's grants must not admit devices, which could occupy this one's client ids.
+// Skips other tenants' topics: their grants must not admit devices, which could occupy this
+// tenant's client ids.
 static rt_err any_topic_check(const struct mqtt_rules *rules, const struct mqtt_actor *actor) {
     rt_err result = RT_EACCESS;
     for (size_t i = 0; result && i < rules->document.rule_count; i++) {

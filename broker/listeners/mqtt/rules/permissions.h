@@ -14,7 +14,7 @@ struct mqtt_actor {
     // broker_role_list_bytes() of the principal's `lists.client`, which a token with several roles
     // has; empty: none. A session stores it beside its role.
     struct rt_bytes role_list;
-    // NULL in a front: only patterns and grants count, and no stored rule or user.
+    // NULL in a gateway, where only patterns and grants count, and no stored rule or user.
     struct broker_access_cache *access_cache;
 };
 
@@ -23,10 +23,11 @@ bool mqtt_rules_allow_all(const struct mqtt_rules *rules);
 // Whether the name's rule refuses every device for now, whatever its permissions.
 bool mqtt_name_is_suspended(const struct mqtt_rules *rules, struct rt_bytes name);
 
-// RT_EACCESS: refused. RT_EAGAIN, only with an access cache: the stored rules are not known.
+// Fails with RT_EACCESS if the device is refused. With an access cache, fails with RT_EAGAIN if the
+// stored rules are not known.
 
 rt_err mqtt_check_connect(const struct mqtt_rules *rules, const struct mqtt_actor *actor);
-// Also for a will, when it is due. Even without authorization it refuses reserved names
+// Also used for a will, when it is due. Even without authorization it refuses reserved names
 // (document.h), and names that only come from Pulsar.
 rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                           struct rt_bytes name);

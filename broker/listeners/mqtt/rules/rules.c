@@ -16,8 +16,8 @@ static rt_err setter_check(const struct mqtt_rules *rules, struct broker_role_na
     return broker_document_snapshot_overrule(&rules->snapshot, setter, &access_cache, err);
 }
 
-// RT_EACCESS: the rule is suspended. A rule within the tenant outlasts its setter, since every
-// administrator could have set it.
+// Fails with RT_EACCESS if the rule is suspended. A rule within the tenant stays valid without its
+// setter, since every administrator could have set it.
 static rt_err rule_check(const struct mqtt_rules *rules, struct broker_role_names setter,
                          const struct mqtt_rule *rule) {
     if (!rules->snapshot.space_exists) return RT_EACCESS;

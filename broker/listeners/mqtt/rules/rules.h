@@ -13,14 +13,14 @@ struct mqtt_rules;
 struct mqtt_rules *mqtt_rules_hold(struct mqtt_rules *rules);
 void mqtt_rules_drop(struct mqtt_rules *rules);  // also NULL
 
-// For a front that runs alone. The bytes have the grants, the superusers of the configuration, and
-// whether the broker authorizes. They may have some megabytes.
+// Encodes the rules for a gateway that runs alone. The bytes have the grants, the superusers of the
+// configuration, and whether the broker authorizes. They may take some megabytes.
 void mqtt_rules_encode(const struct mqtt_rules *rules, struct rt_buf *out);
 rt_err mqtt_rules_decode(struct rt_bytes bytes, struct mqtt_rules **rules, struct rt_why *why);
 
 struct rt_bytes mqtt_rules_space(const struct mqtt_rules *rules);  // "tenant/namespace"
-// False: the namespace does not exist or is being deleted. It then has no data topics, and
-// permissions.h refuses everything.
+// Returns false if the namespace does not exist or is being deleted. It then has no data topics,
+// and permissions.h refuses everything.
 bool mqtt_rules_space_exists(const struct mqtt_rules *rules);
 uint32_t mqtt_rules_digest(const struct mqtt_rules *rules);  // mqtt_document_digest()
 
@@ -61,8 +61,8 @@ struct mqtt_route {
     const struct mqtt_rule *rule;  // private from here
     struct rt_buf topic_text, key_text;
 };
-// `name` is valid. RT_EACCESS (code 0x87): devices cannot publish there. RT_EINVAL (code 0x90): a
-// level is not fit for the name of a data topic.
+// `name` must be valid. Fails with RT_EACCESS (code 0x87) if devices cannot publish there, and with
+// RT_EINVAL (code 0x90) if a level is not fit for the name of a data topic.
 rt_err mqtt_rules_route(const struct mqtt_rules *rules, struct rt_bytes name,
                         struct mqtt_route *route);
 void mqtt_route_fini(struct mqtt_route *route);

@@ -31,15 +31,15 @@ static inline const struct mqtt_document *mqtt_rules_document(const struct mqtt_
     return index < rules->former_count ? &rules->former[index].document : &rules->document;
 }
 
-// Keeps a reference to the snapshot. `service` is NULL outside a broker. RT_EAGAIN: it is not known
-// whether a rule is suspended.
+// Keeps a reference to the snapshot. `service` is NULL outside a broker. Fails with RT_EAGAIN if it
+// is not known whether a rule is suspended.
 rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
                       struct mqtt_rules **rules, struct rt_why *why);
 // Whether a change of users or of stored rules has begun or ended a suspension.
 bool mqtt_rules_are_outdated(const struct mqtt_rules *rules);
-// Whether a message that was read from this topic may still be delivered. RT_EACCESS: the topic is
-// another tenant's, and no setter of a rule that read it may do so now. RT_EAGAIN: that is not
-// known.
+// Checks that a message read from this topic may still be delivered. Fails with RT_EACCESS if the
+// topic is another tenant's and no setter of a rule that read it may read it now, and with
+// RT_EAGAIN if that is not known.
 rt_err mqtt_rules_check_origin(const struct mqtt_rules *rules, const struct mqtt_rule *origin);
 
 #endif

@@ -9,7 +9,8 @@
 #include "broker/service/documents/watch.h"
 
 struct mqtt_rules_watch;
-// `rules` is new. Never called before the start has returned. It may end any watch.
+// Called when the watch's `rules` are new, but never before the start has returned. It may end any
+// watch.
 typedef void mqtt_rules_changed_fn(struct mqtt_rules_watch *watch);
 
 struct mqtt_rules_watch {  // zeroed at first

@@ -65,7 +65,8 @@ struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index)
     inbox->bytes -= item_bytes(&item);
     inbox->list_units -= list_units(&item);
     if (item.has_many_identifiers) rt_free(item.identifiers.many);
-    // Items leave within the window or right behind it, so few are moved.
+    // Shifts the earlier items. They are few, since items are removed within the window or right
+    // after it.
     for (uint32_t i = index; i; i--) *mqtt_inbox_at(inbox, i) = *mqtt_inbox_at(inbox, i - 1);
     inbox->head++;
     inbox->count--;
@@ -77,7 +78,7 @@ struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index)
     return item.payload;
 }
 
-// PACKET IDS are given in a circle, which skips the ids that are in use.
+// PACKET IDS are assigned cyclically, skipping the ids that are in use.
 
 static uint16_t id_after(uint16_t id) {
     return mqtt_id_plus(id, 1);

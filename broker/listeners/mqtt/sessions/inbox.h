@@ -57,7 +57,7 @@ static inline uint16_t mqtt_inbox_first_id(const struct mqtt_inbox *inbox) {
     return inbox->begun ? mqtt_inbox_at(inbox, 0)->packet_id : mqtt_id_plus(inbox->last_id, 1);
 }
 
-// Without its payloads, which inboxes share.
+// Returns the inbox's memory without its payloads, which inboxes share.
 size_t mqtt_inbox_memory_bytes(const struct mqtt_inbox *inbox);
 
 // The caller holds the payload for the item. The result is valid until the next change.

@@ -58,7 +58,7 @@ void mqtt_subscription_set_scan(struct mqtt_subscription *subscription, struct r
 struct mqtt_subscription *mqtt_subscription_add(struct mqtt_sessions *sessions,
                                                 struct mqtt_session *session,
                                                 struct rt_bytes filter);
-// Links it in front of its session's list, in which it is not.
+// Links the subscription at the front of its session's list. It must not be in the list yet.
 void mqtt_subscription_put_first(struct mqtt_subscription *subscription);
 void mqtt_subscription_remove(struct mqtt_sessions *sessions,
                               struct mqtt_subscription *subscription);

@@ -91,8 +91,8 @@ struct mqtt_subscription *mqtt_session_find_subscription(const struct mqtt_sessi
     if (!session->subscriptions) return NULL;
     const struct mqtt_filter *found =
         mqtt_filters_find(trie_of(session, mqtt_filter_is_shared(filter)), filter);
-    // The subscription is in the list of its filter and in that of its session. Either may be long,
-    // so both are searched side by side.
+    // Searches the filter's list and the session's list in parallel: the subscription is in both,
+    // and either may be long.
     struct mqtt_filter_member *member = found ? mqtt_filter_members(found) : NULL;
     for (struct mqtt_subscription *own = session->subscriptions; own && member; own = own->next) {
         struct mqtt_subscription *other = rt_container_of(member, struct mqtt_subscription, member);
@@ -153,7 +153,7 @@ void mqtt_subscription_remove(struct mqtt_sessions *sessions,
     rt_free(subscription);
 }
 
-// `next` NULL: the scan becomes the last one.
+// If `next` is NULL, the scan becomes the last one.
 static void scan_insert(struct mqtt_session *session, struct mqtt_scan *scan,
                         struct mqtt_scan *next) {
     struct mqtt_scan *follower = next ? next : session->scans;

@@ -77,8 +77,8 @@ enum mqtt_drop {
     MQTT_DROP_REASONS
 };
 
-// After a recovery the device may wait for the PUBREL of any packet id, and
-// would take a new message with that id for a duplicate. These ids are not known to be released.
+// The packet ids that are not known to be released. After a recovery the device may wait for the
+// PUBREL of any id, and would take a new message with that id for a duplicate.
 struct mqtt_doubtful_ids {
     uint16_t first;  // 0: not chosen yet, since the session has no use for QoS 2
     uint16_t count;
@@ -99,8 +99,8 @@ struct mqtt_session {
     struct mqtt_session_roles *roles;
     struct mqtt_connection_id connection;    // the latest
     uint64_t connected_ms, disconnected_ms;  // wall clock
-    // The time of the last removal of its role's name that a connection has followed, plus 1.
-    // 0: unknown.
+    // The time of the last removal of the session's role that was known at a connection, plus 1. 0
+    // means unknown.
     uint64_t owner_since_ms;
 
     struct rt_timer timer;             // not stored, like the next three
@@ -162,12 +162,13 @@ struct mqtt_sessions {
 // No timer of a session may be armed.
 void mqtt_sessions_fini(struct mqtt_sessions *sessions);
 
-// Without the inboxes, which have limits of their own.
+// Returns the namespace's memory without the inboxes, which have limits of their own.
 static inline size_t mqtt_space_memory_bytes(const struct mqtt_space *space) {
     return space->memory_bytes + space->filters.memory_bytes + space->shared.memory_bytes;
 }
 
-// What a session adds to that, without its roles, will and subscriptions.
+// Returns what a session adds to mqtt_space_memory_bytes, without its roles, will and
+// subscriptions.
 size_t mqtt_session_bytes(size_t client_size);
 
 struct mqtt_space *mqtt_sessions_find_space(const struct mqtt_sessions *sessions,

@@ -6,7 +6,7 @@
 #include "runtime/resident_size.h"
 
 enum {
-    // The front of an unclaimed connection may still have its DISCONNECT, which cancels the will.
+    // The gateway of an unclaimed connection may still have its DISCONNECT, which cancels the will.
     // So a successor waits until the connection has been unclaimed for this time.
     CLAIM_TIMEOUT_MS = 2000,
     // Polled because a connection waits for several things that keep no waiters: this broker's copy
@@ -84,7 +84,7 @@ static bool awaits_connection(const struct mqtt_session *session, struct mqtt_co
            session->connection.front == id.front && session->connection.number == id.number;
 }
 
-// Returns false if the tenant has no room for the device. Superusers count too.
+// Returns false if the tenant has no capacity for the device. Superusers count too.
 static bool tenant_admits(struct mqtt_attachment *conn, bool is_established) {
     return broker_tenant_use(&conn->tenant, conn->engine->server->service,
                              conn->served->space->name,
@@ -121,7 +121,8 @@ static bool was_rolled_back(const struct mqtt_engine *engine, const struct mqtt_
            stamp.entry > engine->loaded.entry;
 }
 
-// Only a CONNACK without "session present" tells a device that it has to subscribe again.
+// Ends the session, since only a CONNACK without "session present" tells a device that it has to
+// subscribe again.
 static void end_rolled_back(struct mqtt_attachment *conn, struct mqtt_session *session) {
     mqtt_session_warn(session, "session was ended: a restore has undone its latest changes");
     mqtt_count(conn->engine->server, MQTT_STATISTIC_ROLLED_BACK_SESSIONS, 1);
@@ -145,15 +146,16 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
 
 // CHECKS. A refused CONNECT changes nothing.
 
-// Devices keep their sessions when authentication is switched on or off.
+// Whether the connection's role may take the session. Devices keep their sessions when
+// authentication is switched on or off.
 static bool role_may_take(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
     struct rt_bytes owner = mqtt_session_actor(session).role, role = conn->admission->connect.role;
     return !owner.size || rt_bytes_equal(owner, role) ||
            (!role.size && !conn->engine->server->config->authenticates);
 }
 
-// The device has given this CONNECT up while it waited, and has connected again. The numbers of
-// one front also order CONNECTs of the same millisecond.
+// Whether the device has given up this CONNECT while it waited, and has connected again. Within one
+// gateway the connection numbers decide, which also order CONNECTs of the same millisecond.
 static bool is_overtaken(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
     const struct mqtt_connection_id id = conn->admission->connect.id;
     if (id.front == session->connection.front) return id.number <= session->connection.number;
@@ -161,8 +163,9 @@ static bool is_overtaken(const struct mqtt_attachment *conn, const struct mqtt_s
            session->connected_ms <= mqtt_engine_wall_ms(conn->engine);
 }
 
-// The first copy of a CONNECT may have been accepted and replaced. Only a session whose latest
-// connection is much older shows that it was not. Otherwise the device has to connect again.
+// Whether the will of a repeated CONNECT may have been published, because its first copy was
+// accepted and then replaced. Only a session whose latest connection is much older rules that out.
+// Otherwise the device has to connect again.
 static bool will_may_be_published(const struct mqtt_admission *admission,
                                   const struct mqtt_session *session) {
     return admission->is_repeated && admission->connect.will.size &&
@@ -173,7 +176,8 @@ static bool is_in_use(const struct mqtt_session *session) {
     return session->attachment && !session->attachment->has_disconnect;
 }
 
-// Two devices with one client id would replace each other for ever, as fast as they can.
+// Limits the rate of takeovers: two devices with one client id would replace each other for ever,
+// as fast as they can.
 static bool takeover_is_too_soon(struct mqtt_attachment *conn, const struct mqtt_session *session) {
     uint64_t rate = (uint64_t)conn->engine->settings->takeovers_per_s;
     uint64_t now_ns = rt_loop_now(conn->engine->shard->loop);
@@ -220,7 +224,8 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
     return PROTO_MQTT_SUCCESS;
 }
 
-// An unclaimed connection may still cancel its will, or publish through the shard's former owner.
+// Whether the session's unclaimed connection may still cancel its will, or publish through the
+// shard's former owner.
 static bool predecessor_may_act(const struct mqtt_engine *engine,
                                 const struct mqtt_session *session) {
     if (!session || !session->is_connected || session->attachment) return false;
@@ -240,8 +245,9 @@ static bool take_over(struct mqtt_attachment *conn, struct mqtt_session *session
     return false;
 }
 
-// A recovery may have lost the device's session, and the device may have missed the CONNACK that
-// said so. So an unused session is new again, as if it were discarded (MQTT 3.1.1, section 4.1).
+// Whether an unused session counts as new after a recovery, as if it were discarded (MQTT 3.1.1,
+// section 4.1). The recovery may have lost the device's session, and the device may have missed the
+// CONNACK that said so.
 static bool is_still_new(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
     return conn->engine->shard->was_recovered && !session->was_present && !session->subscriptions &&
            !session->inbox.count && !(session->received && session->received->count);
@@ -252,7 +258,8 @@ static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
     struct mqtt_sessions *sessions = &conn->engine->sessions;
     if (session && take_over(conn, session)) {
         admission->connect.was_present = !is_still_new(conn, session);
-        // The shard's former owner may have known a later removal than this broker does.
+        // Keeps the later time: the shard's former owner may have known a later removal than this
+        // broker does.
         admission->connect.owner_since_ms =
             mqtt_greater(admission->connect.owner_since_ms, session->owner_since_ms);
     } else {
@@ -272,7 +279,8 @@ static struct mqtt_session *find_session(const struct mqtt_attachment *conn) {
     return lasts ? session : NULL;
 }
 
-// A session cannot be replaced before its will is judged.
+// Returns the code that refuses the CONNECT, or 0. A session cannot be replaced before the
+// permission for its will can be checked.
 static uint8_t permission_refusal(struct mqtt_attachment *conn) {
     const struct mqtt_admission *admission = conn->admission;
     const struct mqtt_actor actor = {.client = admission->client,
@@ -290,8 +298,9 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
     return conn->may_connect ? PROTO_MQTT_SUCCESS : PROTO_MQTT_SERVER_UNAVAILABLE;
 }
 
-// Whether this broker knows the device's password and the last removal of its name, so that a
-// namesake finds the former user's session ended. The connection stores which removal it follows.
+// Whether this broker knows the device's password and the last removal of its user name, so that a
+// new user of that name finds the former user's session ended. Stores that removal in the
+// connection.
 static bool login_confirm(struct mqtt_admission *admission) {
     const struct mqtt_server *server = admission->conn->engine->server;
     struct mqtt_session_connect *connect = &admission->connect;
@@ -312,7 +321,7 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
                            admission->opened_ns + LOGIN_TIMEOUT_MS * RT_NS_PER_MS)
         return rt_timer_after(&admission->check, CLAIM_POLL_MS * RT_NS_PER_MS);
-    // The front's copy of the users or this broker's lags, so the device should try again.
+    // The gateway's copy of the users or this broker's lags, so the device should retry.
     conn->answer.code = lacks_login ? PROTO_MQTT_SERVER_UNAVAILABLE : permission_refusal(conn);
     if (conn->answer.code) return mqtt_attachment_close(conn, conn->answer.code);
     struct mqtt_session *session = find_session(conn);

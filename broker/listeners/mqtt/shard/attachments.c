@@ -81,7 +81,7 @@ static void advance_closing(struct mqtt_attachment *conn) {
     attachment_free(conn);
 }
 
-// Orphans end by their timers.
+// Rechecks the permission to connect. Orphaned sessions are skipped, since their timers end them.
 static void permission_review(struct mqtt_attachment *conn) {
     conn->may_connect = true;
     if (conn->has_disconnect || conn->session->is_orphan) return;

@@ -1,4 +1,4 @@
-// Asks for the permissions of a device. A front knows only patterns and grants, so the shard checks
+// Checks the permissions of a device. A gateway knows only patterns and grants, so the shard checks
 // everything again, with the stored rules and users.
 #include <stdio.h>
 
@@ -43,7 +43,8 @@ bool mqtt_attachment_lacks_login(struct mqtt_attachment *conn, struct rt_bytes r
                                     conn->session ? conn->session->access_cache : &first, role);
 }
 
-// The rules of a removed user are gone, or soon will be. The woken attachment ends its connection.
+// Returns true if the device's login is no longer valid, and wakes the attachment, which ends its
+// connection. The rules of a removed user are gone, or soon will be.
 static bool awaits_close(struct mqtt_attachment *conn, const struct mqtt_actor *actor) {
     if (!conn || !conn->password_id || !mqtt_attachment_lacks_login(conn, actor->role))
         return false;
@@ -52,7 +53,8 @@ static bool awaits_close(struct mqtt_attachment *conn, const struct mqtt_actor *
     return true;
 }
 
-// The stored will names its user, whose rules are removed with it. Any password will do.
+// Whether the user that the stored will names has been removed, and its rules with it. The check
+// ignores the password.
 static bool will_lacks_user(const struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_access_cache any = {.password_id = 1};
@@ -121,7 +123,8 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
     return err != RT_EACCESS;
 }
 
-// The will of a removed user must not be published.
+// Whether it is unknown if the session's user was removed. The will of a removed user must not be
+// published.
 static bool is_removal_unknown(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;

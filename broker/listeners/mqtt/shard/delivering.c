@@ -9,8 +9,8 @@
 enum {
     AHEAD_MIN = 64,
     FINISHED_MAX = 256,
-    // MQTT 3 cannot name a window. It is small at first, and grows while a device that acknowledges
-    // has this backlog.
+    // An MQTT 3 device cannot state its window. It starts small, and grows while a device that
+    // acknowledges has a backlog of GROWTH_BACKLOG.
     FIRST_WINDOW_V3 = 32,
     GROWTH_BACKLOG = 256,
     LOAD_COUNT_MAX = 256,
@@ -36,8 +36,9 @@ void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device
     }
 }
 
-// A device has to store each message of QoS 2 until its PUBREL. One of MQTT 3 can neither state how
-// many fit nor refuse one, so Mosquitto acknowledges the surplus and drops it.
+// QoS 2 has a window of its own, since a device has to store each such message until its PUBREL. An
+// MQTT 3 device can neither state how many fit nor refuse one, so Mosquitto acknowledges the
+// surplus and drops it.
 bool mqtt_delivering_is_window_full(const struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     return conn->sent + conn->loans >= conn->window ||
@@ -73,8 +74,9 @@ static void item_release(struct mqtt_attachment *conn, uint32_t index) {
         (uint32_t)mqtt_shard_mark(conn->engine->shard);
 }
 
-// The next owner of the shard sends every item that has an id. So the item behind a dropped one,
-// now at `index`, waits until the drop is stored: the dropped one must not follow it after a crash.
+// Makes the item after a dropped one, now at `index`, wait until the drop is stored. The shard's
+// next owner sends every item that has an id, so after a crash the dropped item could otherwise
+// follow it.
 static void successor_hold(struct mqtt_engine *engine, struct mqtt_inbox *inbox, uint32_t index) {
     if (index < inbox->begun)
         mqtt_inbox_at(inbox, index)->mark = (uint32_t)mqtt_shard_mark(engine->shard);
@@ -104,7 +106,8 @@ static bool exceeds_share(const struct mqtt_engine *engine, const struct mqtt_se
     return space->counts.items > budget && waiting > budget / space->filled_inboxes;
 }
 
-// Items with an id are never dropped: sending would wait for each drop, and never catch up.
+// Returns the index of the first item that may be dropped. Items with an id never are: sending
+// would wait for each drop, and never catch up.
 static uint32_t first_waiting(const struct mqtt_session *session) {
     const uint32_t window = session->attachment ? session->attachment->window : 0;
     return (uint32_t)mqtt_greater(window, session->inbox.begun);
@@ -235,8 +238,9 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
     item->is_unsent = false;
 }
 
-// The front measures the same packet, before it gives the topic an alias. Its discard could be
-// stored only after later items were sent.
+// Whether the packet exceeds the device's limit, measured as the gateway does before it adds an
+// alias. If this were left to the gateway, its discard could be stored only after later items were
+// sent.
 static bool item_is_too_large(const struct mqtt_attachment *conn,
                               const struct mqtt_inbox_item *item,
                               const struct mqtt_message *message) {
@@ -248,7 +252,8 @@ static bool item_is_too_large(const struct mqtt_attachment *conn,
     return proto_mqtt_delivery_size(&publish, conn->version) > conn->packet_size_max;
 }
 
-// Returns false if the device may have the message. The item is not sent yet.
+// Drops an item that is expired, denied or too large. Returns false if the device may have the
+// message. This connection has not sent the item yet.
 static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
                                const struct mqtt_message *message) {
     const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
@@ -262,7 +267,7 @@ static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
         mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
     else
         return false;
-    // Without PUBREL the device might keep the id, and ignore a later message that has it.
+    // Sends PUBREL, or the device might keep the id and ignore a later message that has it.
     if (item->qos == 2 && !item->is_unsent) {
         item_release(conn, index);
         return true;
@@ -272,8 +277,9 @@ static bool item_drop_if_unfit(struct mqtt_attachment *conn, uint32_t index,
     return true;
 }
 
-// After a drop nothing is sent until it is stored. Further unfit items share that write. The others
-// do not expire during a quick one, or a backlog that expires steadily would never be sent.
+// Drops further unfit items, so that they share one write: after a drop nothing is sent until it is
+// stored. The other items do not expire during a quick write, or a backlog that expires steadily
+// would never be sent.
 static void unfit_sweep(struct mqtt_attachment *conn) {
     const struct mqtt_inbox *inbox = &conn->session->inbox;
     conn->sweep_ms = mqtt_engine_wall_ms(conn->engine);

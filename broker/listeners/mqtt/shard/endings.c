@@ -7,8 +7,8 @@
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum {
-    // When a front dies, the timers of all its devices are due at once. A shard serves this many in
-    // a turn, and spreads the others.
+    // When a gateway dies, the timers of all its devices are due at once. A shard serves this many
+    // in a turn, and spreads the others.
     TURN_TIMERS_MAX = 128,
     POSTPONE_MS = 50,
     POSTPONE_GAP_US = 100,
@@ -84,7 +84,7 @@ void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, 
     mqtt_record_discard(&engine->sessions, session);
 }
 
-// TIMES, by the wall clock, so that they pass also while no broker runs. UINT64_MAX: never.
+// TIMES follow the wall clock, so that they also pass while no broker runs. UINT64_MAX means never.
 
 static uint64_t end_time_ms(const struct mqtt_session *session) {
     if (session->expiry_s == MQTT_NEVER_EXPIRES) return UINT64_MAX;

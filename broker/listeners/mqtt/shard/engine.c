@@ -58,14 +58,14 @@ void mqtt_space_wake(struct mqtt_served_space *served) {
 
 // NAMESPACES
 
-// Its timer ends the session, without its will.
+// Marks the session as an orphan. Its timer then ends it, without publishing its will.
 static void session_orphan(struct mqtt_session *session) {
     session->is_orphan = true;
     rt_timer_after(&session->timer, 0);
 }
 
-// The times of a name's removals only grow, so they serve as serial numbers. A session without
-// one, which release 0.4 has stored, is judged by the time of its connection.
+// The removal times of a user name only grow, so they serve as serial numbers. A session stored by
+// release 0.4 has none, and is judged by the time of its connection.
 void mqtt_session_review_owner(struct mqtt_session *session) {
     const struct mqtt_server *server = session->space->served->engine->server;
     struct broker_removal removal;
@@ -126,7 +126,8 @@ static void publisher_has_room(void *served) {
     mqtt_space_wake(served);
 }
 
-// With the id kept, a repeated PUBLISH would be told that its message is stored.
+// Removes the received id. If it were kept, a repeated PUBLISH would be told that its message is
+// stored.
 static void intent_refused(void *context, struct rt_bytes client, uint16_t packet_id) {
     const struct mqtt_served_space *served = context;
     struct mqtt_sessions *sessions = &served->engine->sessions;

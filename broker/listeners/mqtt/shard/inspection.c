@@ -81,7 +81,8 @@ size_t mqtt_shard_full_sessions(struct mqtt_shard *shard, struct rt_bytes space,
         // Another session may have the slot by now.
         const struct mqtt_session *session = engine->sessions.slots[at->slot];
         if (!session || session->hash != at->hash) continue;
-        // The inbox of a device that is too slow is a little below its limit most of the time.
+        // Allows a margin of 10%: the inbox of a device that is too slow is mostly a little below
+        // its limit.
         if (session->inbox.count < at->count - at->count / 10) continue;
         if (!space.size || rt_bytes_equal(space, session->space->name))
             found[count++] =

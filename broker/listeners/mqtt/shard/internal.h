@@ -16,8 +16,9 @@
 #include "broker/service/tenants/connections.h"
 #include "broker/types/unreplicated_state.h"
 
-// The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
-// A session whose inbox was found full, and the messages that it had then.
+// The state of the feature MQTT_PART_SESSIONS: the stored sessions, and everything that serves
+// them. An overflow is a session whose inbox was found full, with its number of messages at that
+// time.
 struct mqtt_overflow {
     uint32_t slot, hash, count;  // count 0: unused
 };
@@ -69,8 +70,8 @@ struct mqtt_served_space {
     bool allows_all;
     struct broker_region_watch regions;
     struct rt_list attachments;
-    // Attachments that wait for rules, for room in the publisher, for memory, or for the
-    // end of a broadcast.
+    // Attachments that wait for rules, for capacity in the publisher, for memory, or for the end of
+    // a broadcast.
     struct rt_list waiting;
     struct rt_list ready;  // attachments that `run` advances, or `turn` if the tenant has to wait
     struct rt_flush run;
@@ -79,7 +80,7 @@ struct mqtt_served_space {
     struct mqtt_usage sessions, inboxes;  // state
     size_t attachment_bytes;              // a part of `sessions`
     bool inboxes_are_full;                // beyond their reserve and the tenant's share
-    // In flight: held requests, queued messages of QoS 0, and deliveries on their way to a front.
+    // In flight: held requests, queued messages of QoS 0, and deliveries on their way to a gateway.
     struct mqtt_usage requests, transients, sent;
     size_t sent_bytes;                // with the bytes that are not charged yet
     uint64_t sent_key, sent_turn_ns;  // of the last delivery
@@ -166,7 +167,8 @@ static inline uint32_t mqtt_attachment_now_s(const struct mqtt_attachment *conn)
     return (uint32_t)(rt_loop_now(conn->engine->shard->loop) / RT_NS_PER_S);
 }
 
-// Precedes each message that begins its flight.
+// Call this before each message that goes in flight. It starts the wait for an acknowledgement if
+// none is in flight yet.
 static inline void mqtt_attachment_await(struct mqtt_attachment *conn) {
     if (!conn->sent && !conn->loans) conn->awaited_s = mqtt_attachment_now_s(conn);
 }
@@ -190,7 +192,7 @@ void mqtt_session_review_owner(struct mqtt_session *session);
 void mqtt_session_note_full(const struct mqtt_session *session);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);
-// Without the limit of lines, for a loss that only the log attributes to its session.
+// Logs without the rate limit, for a loss that only the log attributes to its session.
 void mqtt_session_warn_always(const struct mqtt_session *session, const char *event);
 void mqtt_attachment_stamp(const struct mqtt_attachment *conn);
 void mqtt_attachment_wake(struct mqtt_attachment *conn);
@@ -199,8 +201,8 @@ void mqtt_attachment_await_space(struct mqtt_attachment *conn);
 bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark);
 bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn);
 
-// checks.c: permissions. RT_EACCESS: denied. RT_EAGAIN: the rules are not known.
-// These two count a denial, and write it to the audit log.
+// checks.c: permissions. These two fail with RT_EACCESS if denied, and with RT_EAGAIN if the rules
+// are not known. They count a denial, and write it to the audit log.
 rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_actor actor,
                                      struct rt_bytes will_name);  // empty: none
 rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation operation,
@@ -220,10 +222,10 @@ void mqtt_space_memory_close(struct mqtt_served_space *served);
 void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored sessions have now
 // Whether sessions, wills and subscriptions may take `more` bytes.
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
-// Sets and returns `is_spared`: the refusal of a publish would keep the device from its inbox. The
-// caller counts such a publish in `spared_publishes`.
+// Sets and returns `*is_spared`: whether the publish must be let through, since a refusal would
+// keep the device from its inbox. The caller counts such a publish in `spared_publishes`.
 bool mqtt_attachment_spare_publish(const struct mqtt_attachment *conn, bool *is_spared);
-// Whether the inboxes have room for a new message of QoS 1 or 2. A refusal is counted and logged.
+// Whether the inboxes have memory for a new message of QoS 1 or 2. A refusal is counted and logged.
 bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn, bool *is_spared);
 // The window for the inbox, which is smaller while the tenant has no memory left.
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn);
@@ -242,8 +244,8 @@ bool mqtt_storage_admits_publish(struct mqtt_attachment *conn, const struct mqtt
 // Whether retained messages may be copied to the inbox. If not, the attachment is woken later.
 bool mqtt_storage_admits_copies(struct mqtt_attachment *conn);
 
-// transients.c: messages of QoS 0
-// One message on its way to its recipients. It is copied once, if one of them cannot take it.
+// transients.c: messages of QoS 0. The struct is one message on its way to its recipients. It is
+// copied once, if one of them cannot take it.
 struct mqtt_fanout {
     const struct mqtt_message *message;
     uint64_t key;
@@ -254,11 +256,13 @@ uint64_t mqtt_engine_next_key(struct mqtt_engine *engine);
 void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipient *recipient);
 // Sends what is due before the next item of the inbox. Returns false if the peer is full.
 bool mqtt_transients_send(struct mqtt_attachment *conn);
-// Before the unsent item at `index` is dropped: what precedes it still waits for earlier items.
+// Call this before dropping the unsent item at `index`, so that the QoS 0 messages before it still
+// wait for earlier items.
 void mqtt_transients_keep_turns(struct mqtt_attachment *conn, uint32_t index);
-// After that drop: what has followed the item waits until the drop is stored.
+// Call this after that drop, so that the QoS 0 messages that followed the item wait until the drop
+// is stored.
 void mqtt_transients_hold(struct mqtt_attachment *conn, uint32_t index);
-// The queues of the namespace have used up their memory.
+// Whether the namespace's QoS 0 queues have used up their memory.
 bool mqtt_transients_lack_memory(const struct mqtt_served_space *served);
 void mqtt_transients_clear(struct mqtt_attachment *conn);
 
@@ -267,13 +271,14 @@ static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) 
            conn->served->watch.rules;
 }
 
-// releasing.c: PUBRELs for doubtful packet ids
-// After a recovery: forgets the received ids, and doubts all sent ones.
+// releasing.c: PUBRELs for doubtful packet ids. After a recovery, this function forgets the
+// received ids, and marks all sent ones as doubtful.
 void mqtt_session_recover_ids(struct mqtt_engine *engine, struct mqtt_session *session);
 void mqtt_releasing_begin(struct mqtt_attachment *conn);  // before deliveries; may be repeated
 // Sends the releases that are due before the item. Returns false while its id is doubtful.
 bool mqtt_releasing_precede(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item);
-// The device has sent PUBCOMP for this id, and so has got the earlier releases.
+// Called when the device has sent PUBCOMP for this id, which shows that it has got the earlier
+// releases.
 void mqtt_releasing_confirm(struct mqtt_attachment *conn, uint16_t id);
 
 // delivering.c: the inbox
@@ -281,7 +286,8 @@ void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device
 bool mqtt_delivering_is_full(const struct mqtt_engine *engine, const struct mqtt_session *session);
 // Whether the session has to end if it is full.
 bool mqtt_delivering_lacks_room(const struct mqtt_session *session);
-// The inbox has grown, or was loaded. If it is full, `quota_timer` looks after it from now on.
+// Called when the inbox has grown or was loaded. If it is full, `quota_timer` checks it from now
+// on.
 // Polled because the room for inboxes moves with the memory that other tenants and loops use.
 enum { MQTT_QUOTA_POLL_MS = 200 };
 void mqtt_delivering_watch(const struct mqtt_engine *engine, const struct mqtt_session *session);
@@ -296,7 +302,7 @@ void mqtt_delivering_send(struct mqtt_attachment *conn);
 // request fits none.
 uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
                                      const struct mqtt_request *request);
-// The connection has ended: items that were not sent lose their packet ids.
+// Called when the connection has ended. Items that were not sent lose their packet ids.
 void mqtt_delivering_take_back(struct mqtt_engine *engine, struct mqtt_session *session);
 
 // sharing.c: shared subscriptions
@@ -306,14 +312,14 @@ void mqtt_sharing_send(struct mqtt_attachment *conn);
 void mqtt_sharing_acknowledge(struct mqtt_attachment *conn, const struct mqtt_request *request);
 void mqtt_sharing_close(struct mqtt_attachment *conn);
 
-// scanning.c: retained messages
-// Fetches the next page, if there is one and the device has taken enough of the last one.
+// scanning.c: retained messages. This function fetches the next page, if there is one and the
+// device has taken enough of the last one.
 void mqtt_scanning_advance(struct mqtt_attachment *conn);
 void mqtt_scanning_cancel(struct mqtt_attachment *conn);
 
 // routing.c
 void mqtt_routing_start(struct mqtt_engine *engine);
-// Called when the subscriptions of the namespace may have become more.
+// Called when the namespace may have more subscriptions than before.
 void mqtt_routing_update(const struct mqtt_served_space *served);
 // Gives a message of QoS 0, which no data topic has, to the connected devices that it matches.
 void mqtt_routing_announce(const struct mqtt_served_space *served,
@@ -324,8 +330,8 @@ void mqtt_routing_close(struct mqtt_engine *engine);
 #define MQTT_SYS_HANDLER "mqtt.sys"
 void mqtt_sys_serve(struct broker_remote_request *request);  // the statistics of one shard
 void mqtt_sys_want(struct mqtt_served_space *served);        // a connected device has such a filter
-// The same for a filter that is about to be stored. If it returns true, the attachment is woken
-// when the first statistics have come, or within a second.
+// Like mqtt_sys_want, for a filter that is about to be stored. If it returns true, the attachment
+// is woken when the first statistics have come, or within a second.
 bool mqtt_sys_awaits_stats(struct mqtt_attachment *conn);
 // Sends the present values as retained messages.
 void mqtt_sys_greet(struct mqtt_attachment *conn, struct rt_bytes filter);
@@ -339,13 +345,14 @@ bool mqtt_subscribing_advance(struct mqtt_subscribing *op);
 struct rt_bytes mqtt_subscribing_codes(const struct mqtt_subscribing *op);
 void mqtt_subscribing_free(struct mqtt_subscribing *op);
 
-// pipeline.c
-// Holds requests back until the will and the messages of QoS 2 of earlier connections are stored.
+// pipeline.c. Opening holds requests back until the will and the QoS 2 messages of earlier
+// connections are stored.
 void mqtt_pipeline_open(struct mqtt_attachment *conn);
 void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *request);
 void mqtt_pipeline_start(struct mqtt_attachment *conn);
 void mqtt_pipeline_answer(struct mqtt_attachment *conn);
-// The connection ends: its messages that wait behind a SUBSCRIBE are published nevertheless.
+// Called when the connection ends. Its messages that wait behind a SUBSCRIBE are published
+// nevertheless.
 void mqtt_pipeline_flush(struct mqtt_attachment *conn);
 void mqtt_pipeline_close(struct mqtt_attachment *conn);
 
@@ -359,8 +366,8 @@ void mqtt_session_schedule(struct mqtt_engine *engine, struct mqtt_session *sess
 // and ends the session, if these are due. Returns false if the session has ended.
 bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *session,
                              uint8_t code);
-// Until the rules of the namespace are known, a session with a will only expires, and its timer
-// does the rest.
+// Ends the session. While the rules for its will are not known, it is only marked as expired, and
+// its timer ends it later.
 void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, uint8_t code);
 
 // quota.c: ends full sessions

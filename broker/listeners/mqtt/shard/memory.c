@@ -15,7 +15,8 @@ enum {
     // Polled because room in a share of memory depends on all other shares, so no release can
     // announce it.
     ROOM_POLL_MS = 5,
-    // One step is still sent at these intervals while the memory in flight is tight, or used up.
+    // One step of deliveries is still sent at these intervals while the in-flight memory is tight,
+    // or used up.
     TIGHT_GAP_MS = 50,
     FULL_GAP_MS = 2000,
     PAGE_DECAY = 16,  // so that fetches which wait for another shard do not hold up new ones
@@ -33,7 +34,8 @@ static bool inboxes_overflow(const struct mqtt_served_space *served) {
            served->space->inbox_bytes > BLOCKING_RESERVES * inboxes_reserve(served);
 }
 
-// Refusals stop only this shard's own publishers. Messages of all others wait in the data topics.
+// Blocks the feed, since refusals stop only this shard's own publishers. The messages of all others
+// then wait in the data topics.
 static void feed_block(struct mqtt_served_space *served) {
     struct mqtt_engine *engine = served->engine;
     const struct rt_bytes name = served->space->name;
@@ -103,7 +105,7 @@ uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn) {
 }
 
 // DELIVERIES. A few bytes on a link may become a whole packet for each device, so the shard charges
-// these packets before a front writes them.
+// these packets before a gateway writes them.
 
 static void sent_release(struct rt_timer *timer) {
     struct mqtt_served_space *served = rt_container_of(timer, struct mqtt_served_space, sent_timer);
@@ -151,7 +153,7 @@ void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
     struct mqtt_served_space *served = conn->served;
     const struct mqtt_message *message = delivery->message;
     uint64_t now_ns = rt_loop_now(served->sent_timer.loop);
-    // Links and fronts share a payload only within a turn.
+    // Links and gateways share a payload only within a turn.
     bool is_shared = message->payload.size > MQTT_COPIED_PAYLOAD_MAX && key &&
                      key == served->sent_key && now_ns == served->sent_turn_ns;
     mqtt_shard_count_message(conn->engine->shard, delivery->message->payload.size);

@@ -92,7 +92,8 @@ rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body) {
     return RT_OK;
 }
 
-// It has all nine fields, since the shard may return to a broker of 0.4 during the upgrade.
+// The record has all nine fields, since the shard may return to a broker of release 0.4 during the
+// upgrade.
 static void empty_standby_state_write(const struct access_cache *self, struct rt_writer *w) {
     static const uint8_t fields[9];
     broker_sized_write(w, self->space->name);
@@ -109,8 +110,9 @@ void mqtt_migration_write_images(struct mqtt_engine *engine) {
 
 // THE SESSIONS
 
-// The original of a copy publishes the will. The other cluster may have got the PUBREL for a
-// received id, and may have served the device with any packet id unless this one was leading.
+// A copied session loses its will, which the original publishes. The other cluster may have got the
+// PUBREL for a received id, and may have served the device with any packet id unless this cluster
+// was leading.
 static void session_migrate(const struct access_cache *self, struct mqtt_session *session) {
     struct mqtt_sessions *sessions = &self->engine->sessions;
     if (self->duty == DUTY_FOLLOWS && session->will) mqtt_record_clear_will(sessions, session);

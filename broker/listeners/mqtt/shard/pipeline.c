@@ -56,7 +56,7 @@ static void published(struct mqtt_publish *publish, uint8_t code) {
     mqtt_attachment_wake(conn);
 }
 
-// `code` may be that of another message. This one was refused only if its id is gone.
+// `code` may be that of another message. This request's message was refused only if its id is gone.
 static void first_copy_published(struct mqtt_publish *publish, uint8_t code) {
     const struct request *request = rt_container_of(publish, struct request, publish);
     bool is_stored = mqtt_session_has_received(request->conn->session, request->packet_id);
@@ -80,7 +80,7 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
 }
 
 // MQTT 3 cannot refuse a message. Its device would repeat a denied one for ever, so that one is
-// acknowledged, unless a suspended rule refuses every device. Without authorization the front's
+// acknowledged, unless a suspended rule refuses every device. Without authorization the gateway's
 // check is complete.
 static uint8_t permission_refusal(struct mqtt_attachment *conn, const struct mqtt_message *message,
                                   uint16_t packet_id) {
@@ -162,7 +162,8 @@ static bool publish_start_held(struct request *request) {
     request->code = permission_refusal(conn, &message, request->packet_id);
     if (request->code) return true;
     if (!request->has_asked && !use_retained_allowance(conn, &message, request->packet_id)) {
-        // The answer has to count the connection's earlier messages, so these are stored first.
+        // Asks only once the connection's earlier messages are stored, since the reply has to count
+        // them.
         if (!conn->publishes)
             request->question =
                 mqtt_retained_ask_room(conn->engine->shard, conn->session->space->name,
@@ -218,8 +219,9 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 
 // ARRIVING
 
-// Whether the device relies on its new session, so that admission.c must not call that absent. A
-// subscription shows this as long as it lasts. A DISCONNECT with a code may be the front's own.
+// Whether the request shows that the device relies on its new session, so that admission.c must not
+// report the session as absent. A subscription shows this as long as it lasts. A DISCONNECT with a
+// code may be the gateway's own.
 static bool shows_use(const struct mqtt_attachment *conn, const struct mqtt_request *request) {
     if (!conn->engine->shard->was_recovered) return false;
     switch (request->type) {
@@ -302,7 +304,8 @@ void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *
 // Returns false if the request only needs a confirmation, which a later one can include.
 static bool request_answer(const struct request *request) {
     struct mqtt_peer *peer = request->conn->peer;
-    // A packet id that returns with a backup would make the next message with it look like a copy.
+    // A PUBREL is stamped too: a packet id that a backup restores would make the next message with
+    // it look like a copy.
     if (request->subscribing || request->type == MQTT_REQUEST_RELEASE)
         mqtt_attachment_stamp(request->conn);
     if (request->subscribing) {

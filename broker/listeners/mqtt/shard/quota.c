@@ -3,7 +3,8 @@
 // other devices. Its device learns of that by DISCONNECT or by Session Present (MQTT 5.0, 4.1.1).
 #include "broker/listeners/mqtt/shard/internal.h"
 
-// Under a lack of memory the longest inbox frees the most. Returns NULL if no session has to end.
+// Returns the session to end, or NULL if none has to. It picks the longest inbox, which frees the
+// most memory.
 static struct mqtt_session *victim_find(const struct mqtt_served_space *served) {
     const struct mqtt_engine *engine = served->engine;
     struct mqtt_session *found = NULL;

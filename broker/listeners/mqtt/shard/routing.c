@@ -12,7 +12,7 @@
 
 enum {
     STEP_SUBSCRIPTIONS = 4096,  // that one callback looks at
-    // A broadcast looks at all sessions, so at least one in so many has to match.
+    // A broadcast looks at all sessions, so it is used only if at least one in this many matches.
     BROADCAST_DENSITY = 16,
     MATCH_WORK = 4,                   // in the units of mqtt_offer
     TINY_STEPS_PER_MILLION = 300000,  // of the simulator's shards, where devices are few
@@ -228,7 +228,8 @@ static void step_fire(struct rt_timer *timer) {
                               &routing->turn, turn_came);
 }
 
-// A shard stores one broadcast at a time. Namespaces that are too small for one go on meanwhile.
+// A shard stores one broadcast at a time. Namespaces that are too small to need a broadcast go on
+// meanwhile.
 void mqtt_routing_update(const struct mqtt_served_space *served) {
     const struct mqtt_engine *engine = served->engine;
     mqtt_feed_set_pausable(served->feed,

@@ -49,7 +49,7 @@ static bool has_memory(struct mqtt_attachment *conn, size_t wanted_bytes) {
     return false;
 }
 
-// A page that finds no memory is fetched again.
+// A page for which there is no memory is fetched again.
 static void page_fetched(struct mqtt_retained_fetch *fetch, const struct mqtt_retained_page *page) {
     struct mqtt_attachment *conn = rt_container_of(fetch, struct mqtt_scanning, fetch)->conn;
     struct mqtt_engine *engine = conn->engine;

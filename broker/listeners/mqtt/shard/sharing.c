@@ -1,6 +1,5 @@
-// A connection as a member of shared groups. Their messages pass by the inbox and the log: the
-// group keeps a message until its PUBACK, and gives it to another member if the connection ends
-// first.
+// A connection as a member of shared groups. Their messages bypass the inbox and the log: the group
+// keeps a message until its PUBACK, and gives it to another member if the connection ends first.
 #include "broker/listeners/mqtt/groups/groups.h"
 #include "broker/listeners/mqtt/shard/internal.h"
 
@@ -47,7 +46,8 @@ void mqtt_sharing_join(struct mqtt_attachment *conn, const struct mqtt_subscript
         conn->sharing = RT_NEW(struct mqtt_sharing);
         rt_list_init(&conn->sharing->memberships);
         rt_list_init(&conn->sharing->ready);
-        // The device may still acknowledge ids of its last connection, which must not recur soon.
+        // Starts at a random id: the device may still acknowledge ids of its last connection, which
+        // must not recur soon.
         conn->sharing->last_id = (uint16_t)rt_random_u64(rt_loop_random(conn->engine->shard->loop));
     }
     struct membership *membership = RT_NEW(struct membership);
@@ -137,7 +137,7 @@ static void loan_send(const struct membership *membership, struct mqtt_loan *loa
     if (!delivery.qos) mqtt_loan_settle(loan);
 }
 
-// Places of the window are left to the inbox, whose items cannot go to another device.
+// The inbox's items get their slots in the window first, since they cannot go to another device.
 static bool has_room(struct mqtt_attachment *conn) {
     return conn->session->inbox.count + conn->loans < mqtt_attachment_window(conn) &&
            mqtt_attachment_can_take(conn);

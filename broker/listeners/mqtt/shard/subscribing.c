@@ -149,7 +149,8 @@ static uint8_t subscribe(const struct mqtt_subscribing *op, const struct change 
     bool is_new = !mqtt_session_find_subscription(session, change->filter);
     bool is_shared = mqtt_filter_is_shared(change->filter);
     if (is_new && !has_room_for(op->conn, change->filter, 0)) return PROTO_MQTT_QUOTA_EXCEEDED;
-    // A group stores its acknowledgements late, so it cannot deliver exactly once.
+    // A shared subscription gets at most QoS 1: a group stores its acknowledgements late, so it
+    // cannot deliver exactly once.
     uint8_t qos = (uint8_t)mqtt_lesser(change->options & PROTO_MQTT_OPTION_QOS, is_shared ? 1 : 2);
     mqtt_record_subscribe(sessions, session, change->filter, (change->options & KEPT_OPTIONS) | qos,
                           op->identifier);

@@ -5,8 +5,8 @@
 
 enum {
     SPACE_BYTES_MAX = 32 << 20,  // in one shard
-    // A device may queue this much also when slow devices have used up that, or half of the memory
-    // in flight.
+    // A device may queue this much even when slow devices have used up SPACE_BYTES_MAX, or half of
+    // the in-flight memory.
     RESERVED_BYTES = 16 << 10
 };
 
@@ -85,8 +85,8 @@ bool mqtt_transients_lack_memory(const struct mqtt_served_space *served) {
     return usage->bytes >= SPACE_BYTES_MAX || rt_budget_is_scarce(usage->budget);
 }
 
-// A device that acknowledges nothing keeps its queue. So the reserves end well before the memory is
-// tight, which would stop the feed.
+// The reserves end well before memory is tight, which would stop the feed, since a device that
+// acknowledges nothing never frees its queue.
 static bool queue_is_full(const struct mqtt_attachment *conn, const struct mqtt_message *message) {
     const struct rt_budget *budget = conn->served->transients.budget;
     if (conn->transient_bytes >= (size_t)conn->engine->settings->output_bytes_max) return true;
@@ -151,7 +151,8 @@ void mqtt_transients_keep_turns(struct mqtt_attachment *conn, uint32_t index) {
     }
 }
 
-// Later ones follow an item that has to get its packet id, which is stored after the drop.
+// Later messages need no mark: they follow an item that has yet to get its packet id, which is
+// stored after the drop.
 void mqtt_transients_hold(struct mqtt_attachment *conn, uint32_t index) {
     const uint32_t turn = conn->passed + (index - conn->sent);
     rt_list_each (node, &conn->transients) {

@@ -64,8 +64,8 @@ static void client_refuse(struct front_client *client, const char *why) {
 
 // KEEP-ALIVE. Shards send PINGs to check whether the client is alive, and count the PONGs. So each
 // shard gets a PONG for each of its PINGs, once the client has answered the last of them. If the
-// client sends other commands instead, or reads the output in front of the PING, the shard gets an
-// empty frame. A client that is not read cannot answer, so the front answers for it.
+// client sends other commands instead, or reads the output before the PING, the shard gets an empty
+// frame. A client that is not read cannot answer, so the gateway answers for it.
 
 static void empty_send(struct rt_conn *to, enum proto_pulsar_type type) {
     uint8_t frame[PING_SIZE_MAX];
@@ -354,7 +354,7 @@ static void on_dismissed(struct broker_connection *admission) {
     rt_conn_finish(&rt_container_of(admission, struct front_client, admission)->stream);
 }
 
-// The client's address is known, so the connection is counted.
+// Called when the client's address is known. Counts the connection against the limits.
 static void on_peer(struct rt_conn *stream) {
     struct front_client *client = rt_container_of(stream, struct front_client, stream);
     const struct front_worker *worker = client->worker;

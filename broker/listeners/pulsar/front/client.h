@@ -71,7 +71,8 @@ struct front_client {
     bool has_connect, is_closed;  // it has sent CONNECT; its connection has closed
     bool is_authenticated;        // it has got CONNECTED
     uint64_t pings, pongs;        // number of PINGs from all shards, and of the client's PONGs
-    // PINGs to all shards without a PONG; PONGs that the client waits for.
+    // The number of PINGs to the shards that have no PONG yet, and of PONGs that the client waits
+    // for.
     unsigned unanswered, pongs_owed;
     struct rt_timer reading;         // while a PING has no answer: checks whether the client reads
     uint64_t alive_ns;               // what the last check found

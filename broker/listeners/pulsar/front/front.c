@@ -10,8 +10,8 @@ void broker_shard_address(unsigned shard, char address[BROKER_SHARD_ADDRESS_SIZE
     snprintf(address, BROKER_SHARD_ADDRESS_SIZE, "inproc://broker.shard.%u", shard);
 }
 
-// CLOSING: the listening ports, then the connections of each loop, on that loop. The front is freed
-// when the last loop has finished.
+// CLOSING: the listening ports, then the connections of each loop, on that loop. The gateway is
+// freed when the last loop has finished.
 
 static void maybe_closed(struct broker_front *front) {
     if (front->open || !front->closed) return;

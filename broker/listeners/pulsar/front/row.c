@@ -1,5 +1,5 @@
 // Each service has a server. A single server has the ports itself; several listen on in-process
-// addresses, behind a front.
+// addresses, behind a gateway.
 #include "broker/listeners/pulsar/front/row.h"
 
 #include "broker/config/config.h"
@@ -32,7 +32,7 @@ static rt_err server_open(struct broker_listener *listener, struct broker_servic
                                 &(struct broker_port_plan){address, "", false}, why);
 }
 
-// Returns the address for clients that name no advertised listener. Port 0: it is not open.
+// Returns the address for clients that name no advertised listener. `port` is 0 if it is not open.
 static const char *url_of(const struct broker_listener *listener, const char *scheme,
                           uint16_t port) {
     struct pulsar_listener *self = listener->state;

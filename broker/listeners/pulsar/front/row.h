@@ -1,4 +1,4 @@
-// Pulsar's binary protocol as a row of the table of listeners. It is always on, and its keys are
+// Pulsar's binary protocol as an entry in the table of listeners. It is always on, and its keys are
 // among Pulsar's own in broker/config.
 #ifndef GEMINGA_BROKER_LISTENERS_PULSAR_FRONT_ROW_H
 #define GEMINGA_BROKER_LISTENERS_PULSAR_FRONT_ROW_H

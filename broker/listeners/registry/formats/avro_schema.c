@@ -65,7 +65,8 @@ static json_t *type_properties_of(const struct broker_avro_type *type) {
     return properties_of(type->json, reserved);
 }
 
-// `space` has its dot. Java prints an alias without a namespace like one in the type's own.
+// `space` includes its trailing dot. Java prints an alias without a namespace like one in the
+// type's own namespace.
 static void doc_and_aliases_add(json_t *description, const json_t *json, struct rt_bytes space) {
     json_t *doc = json_object_get(json, "doc"), *aliases = json_object(), *alias;
     struct rt_buf full = {0};
@@ -107,7 +108,7 @@ static void real_default_set(json_t *description, const json_t *given) {
     json_decref(number);
 }
 
-// Java reads the order in any case.
+// Java reads the order case-insensitively.
 static void order_add(json_t *description, const json_t *field) {
     char order[sizeof("descending")] = "";
     const char *given = rt_json_text_of(field, "order");

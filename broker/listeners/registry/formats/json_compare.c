@@ -14,9 +14,9 @@ enum { STEPS_MAX = 1000000, DEPTH_MAX = 300, STEP_BYTES = 16, PATH_SHOWN = 200 }
 struct comparison {
     const json_t *targets[2];
     json_t *closed;  // results of registry_json_close, by address and role
-    // Questions that are being answered or were answered with yes, and the order of their keys.
-    // Schemas may be recursive, so an open question counts as a yes. A value is whether it was
-    // asked again.
+    // The comparisons that are in progress or have succeeded, and the order of their keys. Schemas
+    // may be recursive, so one in progress is assumed to succeed. Each value says whether that
+    // comparison was needed again.
     json_t *assumed;
     struct rt_buf order;
     struct rt_buf path;
@@ -96,7 +96,7 @@ static unsigned type_of_value(const json_t *value) {
     return is_whole ? JS_INTEGER : types[json_typeof(value)];
 }
 
-// Returns the value of const, or one of enum; NULL: there is no further one.
+// Returns the value of const, or the value of enum at `index`. Returns NULL after the last.
 static const json_t *value_at(const json_t *schema, size_t index) {
     const json_t *only = json_object_get(schema, "const");
     if (only) return index ? NULL : only;
@@ -306,7 +306,7 @@ static bool keywords_hold(struct comparison *self, const json_t *w, const json_t
            (!(types & JS_ARRAY) || array_holds(self, w, r));
 }
 
-// Each type of the writer may have another branch.
+// Each type of the writer may be accepted by a different branch.
 static bool branch_holds(struct comparison *self, const json_t *w, const json_t *branches,
                          unsigned types) {
     for (unsigned type = 1; type <= types; type <<= 1) {
@@ -393,7 +393,7 @@ static bool holds(struct comparison *self, struct question q) {
     const bool result = q.demand == ALL_OF_IT ? demands_are_met(self, q) : demand_is_met(self, q);
     self->depth--;
     if (result) return true;
-    // If the assumption was used, the answers since then may rest on it.
+    // The assumption was wrong. If it was used, the later results may rest on it, and are dropped.
     const bool was_used = json_is_true(json_object_getn(self->assumed, key, sizeof(q)));
     json_object_deln(self->assumed, key, sizeof(q));
     for (; was_used && self->order.size > before; self->order.size -= sizeof(q))

@@ -86,7 +86,8 @@ static bool id_gives_scope(const json_t *node, const json_t *document) {
     return json_object_get(node, "$id") || strstr(draft, "draft-04");
 }
 
-// Notes the schema with its names. `scope` is that around it, and is set to the one within it.
+// Registers the schema under its names. `scope` is the enclosing scope on entry, and is set to the
+// schema's own.
 static rt_err scope_enter(struct loader *self, json_t *node, json_t **scope) {
     json_t *document = json_object_get(*scope, "document");
     const char *base = rt_json_text_of(*scope, "uri");
@@ -187,7 +188,7 @@ static void segment_decode(struct rt_bytes segment, struct rt_buf *out) {
     }
 }
 
-// Returns what a pointer or an anchor names in `at`, or NULL. Sets `scope` to the one around it.
+// Returns what a pointer or an anchor names in `at`, or NULL. Sets `scope` to its enclosing scope.
 static json_t *fragment_follow(struct loader *self, json_t *at, struct rt_bytes fragment,
                                json_t **scope) {
     *scope = registry_json_by_address(self->seen, at);
@@ -294,7 +295,7 @@ static rt_err chain_check(struct loader *self, const json_t *targets, const json
 
 // THE FORMAT
 
-// From now on the name, and the $id of the document, mean this one.
+// Makes the name, and the document's $id, refer to this document from now on.
 static void document_name(struct loader *self, const char *name, json_t *document) {
     const char *uri = rt_json_text_of(registry_json_by_address(self->seen, document), "uri");
     json_object_set(self->named, name, document);
@@ -302,7 +303,8 @@ static void document_name(struct loader *self, const char *name, json_t *documen
     if (*uri) json_object_set(self->identified, uri, document);
 }
 
-// A source in between may have needed another version of a reference.
+// Binds the record's reference names again, since a source in between may have needed another
+// version of a reference.
 static void references_name(struct loader *self, const json_t *record) {
     const json_t *references = json_object_get(record, "references");
     for (size_t i = 0; i < json_array_size(references); i++) {
@@ -312,7 +314,8 @@ static void references_name(struct loader *self, const json_t *record) {
     }
 }
 
-// Its $refs are resolved at once, since a later source may have the same names for other schemas.
+// Adds a source. Its $refs are resolved at once, since a later source may use the same names for
+// other schemas.
 static rt_err document_add(struct loader *self, struct registry_schema *schema,
                            const struct registry_source *source) {
     json_t *document = registry_json_parse(source->text, self->why);

@@ -20,7 +20,7 @@ enum {
 
 // json_compare.c
 
-// Returns the types that a value of "type" permits; 0: it is invalid.
+// Returns the types that a value of "type" permits, or 0 if it is invalid.
 unsigned registry_json_types(const json_t *type);
 rt_err registry_json_can_read(struct registry_schema *reader, struct registry_schema *writer,
                               struct rt_why *why);

@@ -85,7 +85,8 @@ static void keywords_replace(const struct closing *self, json_t *closed) {
     json_t *properties = json_object_get(closed, "unevaluatedProperties");
     json_t *items = json_object_get(closed, "unevaluatedItems");
     if (properties && !self->has_all_properties) {
-        // A writer with "properties" and no "type" counts as an object.
+        // Sets "properties" only if there are some, since a writer with it and no "type" counts as
+        // an object.
         if (json_object_size(self->properties))
             json_object_set(closed, "properties", self->properties);
         json_object_set(closed, "patternProperties", self->patterns);

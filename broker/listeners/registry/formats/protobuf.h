@@ -113,11 +113,12 @@ rt_err registry_pb_descriptor_read(struct rt_bytes bytes, json_t **file, struct 
                                    struct rt_why *why);
 void registry_pb_descriptor_write(const json_t *file, struct rt_buf *out);
 
-// protobuf_parse.c. The same for the text of a .proto file. Names of types stay as they are given.
-// `is_printed`: the text was printed from a descriptor, so an option may be a string of bytes.
+// protobuf_parse.c. Like registry_pb_descriptor_read, for the text of a .proto file. Names of types
+// stay as they are given. `is_printed` means that the text was printed from a descriptor, so an
+// option may be a string of bytes.
 rt_err registry_pb_parse(struct rt_bytes text, bool is_printed, json_t **file,
                          struct rt_buf *custom, struct rt_why *why);
-// protobuf_print.c. RT_EINVAL: the tree is from a descriptor that no text can express.
+// protobuf_print.c. Fails with RT_EINVAL if the tree is from a descriptor that no text can express.
 rt_err registry_pb_print(const json_t *file, struct rt_buf *out, struct rt_why *why);
 
 // protobuf_link.c
@@ -126,11 +127,11 @@ rt_err registry_pb_print(const json_t *file, struct rt_buf *out, struct rt_why *
 // not repeat any other name.
 enum registry_pb_origin { PB_BUILT_IN, PB_REFERENCED, PB_OWN };
 // Checks a parsed file, adds its messages and enums to `types` by their full names with a leading
-// dot, and makes the names of its fields' types such names. Extensions get into `types`, too.
+// dot, and resolves its fields' type names to that form. Extensions are added to `types`, too.
 rt_err registry_pb_link(json_t *file, json_t *types, enum registry_pb_origin origin,
                         struct rt_why *why);
-// Lets a linked message, which may be NULL, find the fields of another one unless it has the
-// number.
+// Adds the fields of `other` to the indexes of a linked message, which may be NULL. Skips numbers
+// that it has already.
 void registry_pb_fields_add(json_t *message, const json_t *other);
 // Returns the extension that a name means in a scope such as ".package.Message"; NULL: none.
 const json_t *registry_pb_extension_named(const json_t *types, struct rt_bytes scope,

@@ -33,7 +33,7 @@ static void own_messages_list(struct comparison *self, const json_t *messages, c
 
 // FIELDS
 
-// Types of one family are written alike.
+// Types of one family have the same wire encoding.
 static json_int_t family_of(const json_t *field) {
     static const uint8_t families[PB_TYPES] = {
         [PB_INT64] = PB_INT32,      [PB_UINT64] = PB_INT32,     [PB_UINT32] = PB_INT32,
@@ -74,7 +74,7 @@ static rt_err types_compare(struct comparison *self, const json_t *w, const json
 
 // ONEOFS
 
-// Returns the name of the field's declared oneof; "": none.
+// Returns the name of the field's declared oneof, or "" if it has none.
 static const char *oneof_of(const json_t *message, const json_t *field) {
     if (!json_object_get(field, "oneof_index") || pb_is(field, "proto3_optional")) return "";
     return rt_json_text_of(json_array_get(json_object_get(message, "oneof_decl"),
@@ -82,7 +82,7 @@ static const char *oneof_of(const json_t *message, const json_t *field) {
                            "name");
 }
 
-// Of a reader's oneof the writer must not be able to set two fields at once.
+// Checks that the writer cannot set two fields of one of the reader's oneofs at once.
 static rt_err oneofs_compare(struct comparison *self, const json_t *w, const json_t *r) {
     json_t *origins = json_object(), *field;  // by the reader's oneofs: that of the writer
     rt_err err = RT_OK;

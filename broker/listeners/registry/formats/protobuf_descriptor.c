@@ -1,4 +1,4 @@
-// Between the tree of a file and its FileDescriptorProto.
+// Converts between the tree of a file and its FileDescriptorProto.
 #include "broker/listeners/registry/formats/protobuf.h"
 #include "broker/listeners/registry/formats/protobuf_tokens.h"
 

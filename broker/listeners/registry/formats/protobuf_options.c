@@ -9,7 +9,8 @@
 #include "broker/listeners/registry/formats/protobuf_tokens.h"
 #include "runtime/mem.h"
 
-// A short encoding can name long fields many times. Options beyond this text count as undefined.
+// A short encoding can name long fields many times. Options beyond this much text count as
+// undefined.
 enum { TEXT_BYTES_MAX = 512 << 10 };
 enum { RETENTION = 17, RETENTION_SOURCE = 2, UNINTERPRETED_OPTION = 999 };  // of descriptor.proto
 
@@ -211,7 +212,7 @@ static bool message_print(struct linking *self, const char *message, struct rt_b
 
 // THE OPTIONS OF A NODE
 
-// Appends the tokens, without the signs that the text format does not need.
+// Appends the tokens, without the punctuation that the text format does not need.
 static void tokens_print(struct rt_bytes text, struct rt_buf *out) {
     struct pb_tokens in;
     struct rt_buf string = {0};
@@ -232,8 +233,8 @@ static void tokens_print(struct rt_bytes text, struct rt_buf *out) {
     rt_buf_fini(&string);
 }
 
-// protoc leaves such an option out of a descriptor, so it counts as undefined. The options of the
-// field that defines it may not be linked.
+// Whether an option has source retention. protoc leaves such an option out of a descriptor, so it
+// counts as undefined. The options of the field that defines it may not be linked yet.
 static bool has_source_retention(const json_t *field) {
     const json_t *options = json_object_get(field, "options");
     struct rt_reader r = rt_reader_over(pb_bytes_of(json_object_get(options, "encoded")));
@@ -252,7 +253,7 @@ static bool has_source_retention(const json_t *field) {
     return false;
 }
 
-// Adds the lines of one option. Java's parser takes no list here, so each value has its own.
+// Adds the lines of one option. Java's parser takes no list here, so each value gets its own line.
 static bool option_add(struct linking *self, const char *message, struct items items,
                        json_t *lines) {
     const uint32_t number = items.at->of.number;

@@ -51,7 +51,7 @@ static json_t *text_read(struct parser *self) {
     return buffer_json(self);
 }
 
-// `dots_max` 0: a simple name.
+// If `dots_max` is 0, only a simple name is valid.
 static json_t *name_read(struct parser *self, unsigned dots_max) {
     const struct rt_bytes word = self->in.token;
     bool is_valid = self->in.kind == PB_WORD && word.size <= REGISTRY_PB_NAME_MAX;
@@ -86,7 +86,7 @@ static json_t *named_add(struct parser *self, json_t *parent, const char *member
     return registry_pb_append(parent, member, json_pack("{s:o}", "name", name_read(self, 0)));
 }
 
-// Opens the block of a node. Returns the size to give `scope` behind it.
+// Opens the block of a node. Returns the size to which `scope` is reset after the block.
 static size_t scope_open(struct parser *self, const json_t *node) {
     const size_t size = self->scope.size;
     if (size < REGISTRY_PB_NAME_MAX)  // longer full names are refused later
@@ -115,7 +115,7 @@ static void encoded_options_read(struct parser *self, json_t *owner) {
     rt_buf_clear(&self->text);
 }
 
-// Only the text of such an option is kept, since its meaning is in other files.
+// Only the text of a custom option is kept, since its meaning is in other files.
 static void custom_option_read(struct parser *self, json_t *owner) {
     const uint8_t *start = self->in.token.data;
     size_t braces = 0;
@@ -218,9 +218,9 @@ static void option_list_read(struct parser *self, json_t *owner,
     expect(self, ";");
 }
 
-// RANGES. That of a message does not include its end, that of an enum does.
+// RANGES. A message's range excludes its end, and an enum's range includes it.
 
-// Each range of a statement has its options. Their copies have a limit.
+// Copies a statement's options to each of its ranges, up to COPIES_MAX.
 static void range_options_read(struct parser *self, json_t *owner, size_t first) {
     enum { COPIES_MAX = 16 };
     const json_t *ranges = json_object_get(owner, "extension_range");

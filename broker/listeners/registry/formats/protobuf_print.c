@@ -221,7 +221,7 @@ static void extensions_put(struct printer *self, const json_t *parent) {
 
 static void message_put(struct printer *self, const json_t *message);
 
-// Returns the index of a map's entry among the nested messages; -1: the field is no map.
+// Returns the index of a map's entry among the nested messages, or -1 if the field is no map.
 static json_int_t entry_index(struct printer *self, const json_t *field, const json_t *entries) {
     const char *type = rt_json_text_of(field, "type_name"), *dot = strrchr(type, '.');
     const char *last = dot ? dot + 1 : type;

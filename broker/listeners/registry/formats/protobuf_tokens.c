@@ -238,7 +238,8 @@ void registry_protobuf_escapes_misread(struct rt_bytes text, struct rt_buf *out)
     rt_buf_append(out, text);
 }
 
-// Takes "NAME = NUMBER [" and the options before "default". Returns whether its "=" is the token.
+// Takes "NAME = NUMBER [" and the options before "default". Returns whether the current token is
+// the "=" after "default".
 static bool default_seek(struct pb_tokens *in) {
     uint64_t number = 0;
     if (in->kind != PB_WORD) return false;
@@ -306,8 +307,8 @@ void pb_text_print(struct rt_bytes bytes, bool is_string, struct rt_buf *out) {
     rt_buf_print(out, "\"");
 }
 
-// As protoc does, it takes the shorter of two precisions if that keeps the value. An exponent gets
-// no plus sign, which the parser of Java clients refuses.
+// As protoc does, prints with the shorter of two precisions if that keeps the value. An exponent
+// gets no plus sign, which the parser of Java clients refuses.
 void pb_real_print(double value, bool is_double, struct rt_buf *out) {
     char text[32];
     if (isnan(value)) return rt_buf_print(out, "nan");

@@ -108,7 +108,8 @@ static json_t *message_decode(struct decoder *self, const json_t *message, struc
     return NULL;
 }
 
-// A record begins with the indexes that lead to its message in the file. None stand for the first.
+// A record begins with the indexes that lead to its message in the file. An empty list means the
+// first message.
 json_t *registry_pb_decode(const struct registry_schema *schema, struct rt_bytes data) {
     struct decoder self = {.types = schema->index, .values_left = REGISTRY_VALUES_MAX};
     struct rt_reader r = rt_reader_over(data);

@@ -1,5 +1,5 @@
 // A parsed schema of any format, together with the schemas that it references. Pure. Schemas come
-// from clients, so the cost of each function has a limit; it is still too high for a loop.
+// from clients, so the cost of each function has a limit; it is still too high for an event loop.
 #ifndef GEMINGA_BROKER_LISTENERS_REGISTRY_FORMATS_SCHEMA_H
 #define GEMINGA_BROKER_LISTENERS_REGISTRY_FORMATS_SCHEMA_H
 
@@ -36,7 +36,8 @@ struct registry_schema {
 enum { REGISTRY_DETAIL_INDEXES, REGISTRY_DETAIL_OPTIONS, REGISTRY_DETAILS };
 struct registry_meaning {
     struct rt_buf core;
-    // What can be lost when the registry or a client prints the schema. It is empty afterwards.
+    // Details that can be lost when the registry or a client prints the schema. A lost detail is
+    // empty.
     struct rt_buf details[REGISTRY_DETAILS];
 };
 
@@ -58,7 +59,7 @@ extern const struct registry_format registry_avro, registry_json, registry_proto
 // schema.c
 
 const struct registry_format *registry_format_named(const char *name);  // NULL: unknown
-// RT_EINVAL: `why` is for the client. Call registry_schema_fini in either case.
+// On RT_EINVAL, `why` has a text for the client. Call registry_schema_fini in either case.
 rt_err registry_schema_load(struct registry_schema *schema, const struct registry_format *format,
                             const struct registry_source *sources, size_t count,
                             struct rt_why *why);

@@ -12,7 +12,7 @@ static struct rt_bytes scheme_take(struct rt_bytes *uri) {
     return scheme;
 }
 
-// The same for "//authority".
+// Takes the authority with its two slashes from the front, if it is there.
 static struct rt_bytes authority_take(struct rt_bytes *uri) {
     struct rt_bytes rest = *uri;
     const size_t size = rt_bytes_strip(&rest, "//") ? 2 + proto_text_take(&rest, '/').size : 0;

@@ -6,7 +6,7 @@
 #include "broker/listeners/rocketmq/read/sheet.h"
 
 enum { MS_PER_S = 1000 };
-// More offsets of one queue in a period are taken for the leap after a restore.
+// If a queue's offsets rise by more than this in a period, that counts as the jump after a restore.
 #define COUNT_MAX INT32_MAX
 enum question { MINUTE, HOUR, DAY, PERIODS, LAST_TIME = PERIODS };
 static const struct {
@@ -14,7 +14,7 @@ static const struct {
     int64_t seconds;
 } periods[PERIODS] = {{"statsMinute", 60}, {"statsHour", 3600}, {"statsDay", 86400}};
 
-// The value of a row is its present question.
+// A row's `value` is the enum question that it is currently asking.
 struct inspection {
     bool is_status;  // otherwise only the rates are wanted
     bool has_leapt;
@@ -89,7 +89,8 @@ static bool answer_take(struct rocketmq_row *row) {
     return self->is_status || row->value < PERIODS;
 }
 
-// statsAll visits every topic, and must not give offsets to those of other protocols.
+// statsAll only looks: it visits every topic, and must not give offsets to the topics of other
+// protocols.
 static void on_found(struct rocketmq_request *request, const struct rocketmq_topic *topic) {
     struct inspection *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
     struct rocketmq_sheet *sheet = rocketmq_sheet_new(request, topic, 0, topic->partitions);

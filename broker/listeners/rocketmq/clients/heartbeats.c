@@ -1,5 +1,5 @@
-// Heartbeats and farewells. The answer never offers Java's second version of heartbeats, so each
-// one has all subscriptions.
+// Heartbeats and unregistrations. The reply never offers Java's second version of heartbeats, so
+// each heartbeat has all subscriptions.
 #include <stdlib.h>
 
 #include "broker/listeners/rocketmq/clients/members.h"
@@ -43,7 +43,8 @@ static struct rocketmq_declaration consumer_read(const json_t *data, struct rt_b
         .interest_count = count};
 }
 
-// Registers the client and its producers, and reads its consumers. Returns why not, or NULL.
+// Registers the client and its producers, and reads its consumers. Returns NULL, or why it has
+// failed.
 static const char *heartbeat_take(struct rocketmq_request *request, const json_t *body) {
     enum { SUBSCRIPTIONS_MAX = 16384 };
     struct heartbeat *self = request->state;
@@ -138,7 +139,7 @@ static void consumer_leave(struct rocketmq_request *request) {
     rocketmq_answer_ok(request);
 }
 
-// The check keeps it behind a heartbeat that waits for the same permission.
+// The permission check keeps this request behind a heartbeat that waits for the same permission.
 void rocketmq_leave_handle(struct rocketmq_request *request) {
     const struct rt_bytes group = rocketmq_field(request, "consumerGroup");
     rocketmq_member_leave(rocketmq_member_find(request->conn, ROCKETMQ_PRODUCER,

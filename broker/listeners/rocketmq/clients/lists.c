@@ -6,8 +6,8 @@
 #include "runtime/json/json.h"
 #include "runtime/json/strings.h"
 
-// MEMBERS. The requests for a group share a fan-out query, but only one that begins after they have
-// come: so a client sees all heartbeats that were answered before it asked.
+// MEMBERS. Requests for one group share a fan-out query, but only one that begins after they have
+// arrived. So a client sees all heartbeats that were answered before it asked.
 
 struct rocketmq_members_question {
     struct rocketmq_server *server;
@@ -74,8 +74,8 @@ static void question_advance(struct rocketmq_members_question *self) {
     rt_free(self);
 }
 
-// Clients keep their queues after an error or an empty list. One that was reminded has to lose
-// them.
+// Replies for a group without consumers. Clients keep their queues after an error or an empty list,
+// so one that was reminded gets a placeholder member, and gives them up.
 static void absence_answer(struct rocketmq_request *request) {
     if (!rocketmq_member_find(request->conn, ROCKETMQ_STRANGER,
                               rocketmq_field(request, "consumerGroup")))

@@ -64,7 +64,8 @@ const struct rocketmq_subscription *rocketmq_member_subscription(
     return found ? &found->subscription : NULL;
 }
 
-// CHANGES. A member is told once until it asks, so a crowd that joins causes no flood.
+// CHANGES. A member is notified only once until it asks for the members, so many joins at once
+// cause no flood.
 
 static void changes_send(struct rt_timer *timer) {
     struct rocketmq_clients *self = rt_container_of(timer, struct rocketmq_clients, announcement);
@@ -149,7 +150,8 @@ static void member_touch(struct rocketmq_member *member) {
     if (!rt_timer_is_armed(&self->expiry)) rt_timer_after(&self->expiry, SILENCE_MS * RT_NS_PER_MS);
 }
 
-// A request whose permission could not be checked may have been a heartbeat.
+// Removes silent members, but not one with a request whose permission could not be checked: that
+// may have been a heartbeat.
 static void on_expiry(struct rt_timer *timer) {
     struct rocketmq_clients *self = rt_container_of(timer, struct rocketmq_clients, expiry);
     rt_list_each_safe (node, &self->by_age) {
@@ -284,7 +286,7 @@ void rocketmq_conn_remind(struct rocketmq_conn *conn, struct rt_bytes group) {
 void rocketmq_conn_note_producer(struct rocketmq_conn *conn, struct rt_bytes group) {
     struct rocketmq_member *member = rocketmq_member_find(conn, ROCKETMQ_PRODUCER, group);
     if (member) return member_touch(member);
-    // Beyond a limit the client learns of it by its next heartbeat.
+    // A refusal by a limit is ignored here. The client learns of it at its next heartbeat.
     if (group.size && group.size <= ROCKETMQ_NAME_BYTES_MAX)
         rocketmq_member_join(conn, ROCKETMQ_PRODUCER,
                              &(struct rocketmq_declaration){.name = group});

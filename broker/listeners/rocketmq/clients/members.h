@@ -71,7 +71,8 @@ struct rocketmq_clients {
     struct rt_buf changes;  // the keys of groups whose members have to be told
     uint64_t batch;
     struct rocketmq_members_question *questions;  // uthash by key
-    // A group has got its first producer on this loop, or lost its last one. Set by ../halves.
+    // Called when a group has got its first producer on this loop, or lost its last one. Set by
+    // ../halves.
     void (*producers_changed)(struct rocketmq_server *server, bool has_producers);
 };
 
@@ -110,7 +111,8 @@ void rocketmq_conn_remind(struct rocketmq_conn *conn, struct rt_bytes group);
 
 // A client chooses its id, so replies go to an address that also stands for its role (passing.c).
 struct rt_bytes rocketmq_reply_address(struct rocketmq_request *request, struct rt_bytes id);
-// Puts it in place of the id in a message's REPLY_TO_CLIENT, from where the replier copies it.
+// Replaces the id in a message's REPLY_TO_CLIENT by the reply address, which the replier copies
+// from there.
 void rocketmq_reply_address_put(struct rocketmq_request *request, struct broker_message *stored);
 
 int rocketmq_interest_compare(const void *a, const void *b);
@@ -118,7 +120,7 @@ int rocketmq_interest_compare(const void *a, const void *b);
 const struct rocketmq_subscription *rocketmq_member_subscription(
     const struct rocketmq_member *member, struct rt_bytes topic);
 
-// Sends the request 40 to the members of the groups whose keys are the question.
+// Sends the request 40 to the members of the groups whose keys are in the visit's query.
 void rocketmq_changes_visit(struct rocketmq_visit *visit);
 // The visitors of the other subjects (lists.c, passing.c).
 void rocketmq_ids_visit(struct rocketmq_visit *visit);

@@ -13,7 +13,7 @@
 
 enum { CLIENT_MS = BROKER_REMOTE_TIMEOUT_MS - 2000, SILENT = -1, FIELDS_MAX = 16 };
 
-// ADDRESSES. That of a client without a role is its id. Otherwise it is the start of the id,
+// ADDRESSES. The address of a client without a role is its id. Otherwise it is the start of the id,
 // ROLE_MARK, and 128 bits of a hash of role and id.
 
 #define ROLE_MARK "@role:"
@@ -31,7 +31,7 @@ struct rt_bytes rocketmq_reply_address(struct rocketmq_request *request, struct 
                                       (int)id.size, (const char *)id.data, high, low));
 }
 
-// A request that a consumer sends on keeps its address.
+// A request message that a consumer forwards keeps its reply address.
 void rocketmq_reply_address_put(struct rocketmq_request *request, struct broker_message *stored) {
     struct proto_pulsar_property *all = (void *)(uintptr_t)stored->properties;
     for (size_t i = 0; request->conn->principal.role && i < stored->properties_count; i++) {
@@ -155,7 +155,7 @@ static void reply_pass(struct rocketmq_request *request) {
         letter.body.size > PROTO_ROCKETMQ_BODY_BYTES_MAX)
         return rocketmq_refuse(request, PROTO_ROCKETMQ_ILLEGAL_MESSAGE,
                                "The reply is too large, or lacks the property REPLY_TO_CLIENT");
-    // Java reads an address from behind a slash.
+    // Java expects an address to follow a slash.
     struct rt_arena *arena = &request->arena;
     const unsigned long long now_ms = rocketmq_wall_ms(request->server);
     field_add(&letter, "bornHost",
@@ -166,7 +166,7 @@ static void reply_pass(struct rocketmq_request *request) {
     letter_pass(request, &letter);
 }
 
-// The right is that to write to the cluster's topic of replies, whichever topic the request names.
+// Needs the right to write to the cluster's reply topic, whichever topic the request names.
 void rocketmq_reply_handle(struct rocketmq_request *request) {
     struct broker_name *topic = rt_arena_zero(&request->arena, 1, sizeof(*topic));
     const char *given =

@@ -32,7 +32,7 @@ static struct rocketmq_request *first_check(const struct rocketmq_conn *conn) {
     return rt_container_of(conn->checks.next, struct rocketmq_request, check_link);
 }
 
-// As a member of a group, or as the sender of a half message.
+// Whether the request joins a group: as a member, or as the sender of a half message.
 static bool joins(const struct rocketmq_request *request, const struct broker_access *access) {
     return request->header.code == PROTO_ROCKETMQ_HEARTBEAT ||
            (access->topic && request->header.code != PROTO_ROCKETMQ_END_TRANSACTION);
@@ -54,7 +54,8 @@ static bool needs_no_check(const struct rocketmq_request *request,
            !needs_claim(request, access);
 }
 
-// A superuser's grants are not watched, which is how other principals get their tenant's account.
+// Gives a superuser its tenant's account. Other principals get it when their grants are watched,
+// but a superuser's are not.
 static void request_admit(struct rocketmq_request *request, rocketmq_step_fn *permitted) {
     struct rocketmq_conn *conn = request->conn;
     const struct rt_bytes space = rt_bytes_of(conn->space);

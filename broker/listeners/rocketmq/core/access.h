@@ -11,12 +11,13 @@
 // What `access` points to lives as long as the request.
 void rocketmq_request_permit(struct rocketmq_request *request, struct broker_access access,
                              rocketmq_step_fn *permitted);
-// The same for a topic that the client has not named. A refusal does not name it either.
+// Like rocketmq_request_permit, for a topic that the client has not named. A refusal does not name
+// it either.
 void rocketmq_request_permit_unnamed(struct rocketmq_request *request, struct broker_access access,
                                      rocketmq_step_fn *permitted);
 
-// `group` is the reader's; empty: there is none. Writing, reading and describing the retries or
-// dead letters of a group needs the right to read as that group.
+// `group` is the reader's group, or empty. Writing, reading and describing the retries or dead
+// letters of a group needs the right to read as that group.
 struct broker_access rocketmq_topic_access(struct rocketmq_request *request,
                                            const struct broker_name *topic, struct rt_bytes group,
                                            enum broker_operation operation);
@@ -41,7 +42,7 @@ void rocketmq_cluster_permit(struct rocketmq_request *request, enum broker_opera
                              rocketmq_step_fn *permitted);
 
 // Writes an administrative change to the audit log. `action` is mqadmin's command, `kind` is
-// "topic" or "group". `failure` NULL: it was made.
+// "topic" or "group". `failure` is NULL if the change was made.
 void rocketmq_change_audit(struct rocketmq_request *request, const char *action, const char *kind,
                            struct rt_bytes name, const char *failure);
 

@@ -48,16 +48,16 @@ struct rocketmq_conn {
     bool is_binary, is_advance_queued;
 };
 
-// Reads no further request for this time.
+// Reads no further request for `wait_ns`.
 void rocketmq_conn_throttle(struct rocketmq_conn *conn, uint64_t wait_ns);
-// Closes the connection after the answers that are complete. `why` is logged; NULL: nothing is.
+// Closes the connection after sending the complete responses. `why` is logged unless it is NULL.
 void rocketmq_conn_close(struct rocketmq_conn *conn, const char *why);
 
 // REQUESTS TO THE CLIENT
 
 struct rocketmq_call {
-    // Runs once, in a later turn, before the modules forget the connection. `answer` NULL: the
-    // connection has closed, or the time has passed. The arguments are valid during the call.
+    // Runs once, in a later turn, before the modules forget the connection. `answer` is NULL if the
+    // connection has closed or the call has timed out. The arguments are valid during the call.
     void (*done)(struct rocketmq_call *call, const struct proto_rocketmq_header *answer,
                  struct rt_bytes body);
     uint64_t timeout_ms;
@@ -66,8 +66,8 @@ struct rocketmq_call {
     struct rt_timer timer;
     int32_t opaque;
 };
-// Uses only the code and the fields of `header`. `call` NULL: no answer is wanted. Returns false,
-// and does nothing, if the connection is closed or has much unsent output.
+// Sends a request, using only the code and the fields of `header`. `call` is NULL if no response is
+// wanted. Returns false, and does nothing, if the connection is closed or has much unsent output.
 bool rocketmq_conn_call(struct rocketmq_conn *conn, struct proto_rocketmq_header header,
                         struct rt_bytes body, struct rocketmq_call *call);
 

@@ -2,7 +2,7 @@
 
 #define HANDLER "rocketmq.clients"
 
-// Of a fan-out query that needs all answers; clients wait for 3 seconds.
+// The deadline of a fan-out query that needs all replies. Clients wait for 3 seconds.
 enum { DEADLINE_MS = 2500 };
 
 // VISITS
@@ -87,7 +87,7 @@ void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_sub
     struct asking *self = rt_arena_alloc(&request->arena, sizeof(*self));
     *self = (struct asking){request, {.done = on_surveyed}, done, request->state};
     request->state = self;
-    // A reply is passed on although its sender has gone.
+    // A reply message is still passed on if its sender disconnects.
     if (subject != ROCKETMQ_TELL_CLIENT) request->hurry = asking_hurry;
     rocketmq_fanout_start(request->server, &self->fanout, subject, question);
 }

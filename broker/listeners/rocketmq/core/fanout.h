@@ -34,7 +34,7 @@ struct rocketmq_visit {
     void (*visitor)(struct rocketmq_visit *visit);
     struct rt_task task;
 };
-// Calls rocketmq_visit_end(), now or later.
+// A visitor must call rocketmq_visit_end(), now or later.
 typedef void rocketmq_visitor_fn(struct rocketmq_visit *visit);
 void rocketmq_visit_end(struct rocketmq_visit *visit);
 // `visitors` is static, and has one for each subject.
@@ -45,9 +45,9 @@ void rocketmq_fanouts_serve(struct rocketmq_server *server, rocketmq_visitor_fn 
 // As broker_broadcast_start(). The caller sets only `done`.
 void rocketmq_fanout_start(struct rocketmq_server *server, struct broker_broadcast *fanout,
                            enum rocketmq_subject subject, struct rt_bytes question);
-// Runs `done` with the answers, or ends the request with the reason. The request's `state` stays
-// the caller's. ROCKETMQ_ASK_READERS finds the groups that subscribe to a topic: its question is a
-// part with the namespace, then the topic, and each answer is a part.
+// Runs `done` with the replies, or ends the request with the reason. The request's `state` stays
+// the caller's. ROCKETMQ_ASK_READERS finds the groups that subscribe to a topic: its query is the
+// namespace as a sized field, then the topic, and each reply is a sized field.
 void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_subject subject,
                              struct rt_bytes question,
                              void (*done)(struct rocketmq_request *request,
@@ -57,7 +57,7 @@ void rocketmq_request_fanout(struct rocketmq_request *request, enum rocketmq_sub
 // each once, and returns their number.
 size_t rocketmq_ids_sort(struct rt_bytes answers, struct rt_buf *list);
 
-// Questions and answers consist of parts, which broker_sized_read() takes.
+// Queries and replies consist of sized fields ("parts"), which broker_sized_read() reads.
 static inline void rocketmq_part_append(struct rt_buf *out, struct rt_bytes part) {
     struct rt_writer writer = rt_writer_into(out);
     broker_sized_write(&writer, part);

@@ -15,7 +15,7 @@
 #define ROCKETMQ_FLAG_PROPERTY "rocketmq.flag"
 #define ROCKETMQ_RETRIES_PROPERTY "rocketmq.retries"
 #define ROCKETMQ_BORN_HOST_PROPERTY "rocketmq.bornHost"  // "HOST:PORT"
-// Stands in front of a client's property whose name is one on which brokers act, such as queue.ttl.
+// The prefix for a client's property whose name is one on which brokers act, such as queue.ttl.
 #define ROCKETMQ_USER_PREFIX "rocketmq.user."
 
 enum { ROCKETMQ_GROUP_BYTES_MAX = 120 };  // so that its retry topic has a legal name
@@ -23,11 +23,12 @@ enum { ROCKETMQ_GROUP_BYTES_MAX = 120 };  // so that its retry topic has a legal
 // Letters, digits, "_", "-", "%" and "|".
 bool rocketmq_topic_is_legal(struct rt_bytes topic);
 bool rocketmq_group_is_legal(struct rt_bytes group);
-// Gives the topic with a client's name in "tenant/namespace". It borrows only from the arena.
-// False: the name is illegal, or is that of a system topic.
+// Resolves a client's topic name in "tenant/namespace". The result borrows only from the arena.
+// Returns false if the name is illegal, or is that of a system topic.
 bool rocketmq_topic_resolve(const char *space, struct rt_bytes topic, struct rt_arena *arena,
                             struct broker_name *name);
-// The group whose retries or dead letters this topic has. Empty: it is another topic.
+// Returns the group whose retries or dead letters this topic has, or an empty name for any other
+// topic.
 struct rt_bytes rocketmq_group_of_topic(struct rt_bytes topic);
 static inline bool rocketmq_topic_holds_retries(struct rt_bytes topic) {
     return rt_bytes_starts_with(topic, RT_BYTES_LITERAL(ROCKETMQ_RETRY_PREFIX));

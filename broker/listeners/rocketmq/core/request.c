@@ -70,7 +70,7 @@ void rocketmq_request_grow(struct rocketmq_request *request, size_t bytes) {
     rocketmq_request_charge(request, 0);
 }
 
-// The waiting requests may be what fills the memory, so a few always go on.
+// Allows a small overdraft, since the waiting requests may be what fills the memory.
 bool rocketmq_request_may_grow(struct rocketmq_request *request) {
     enum { OVERDRAFT_BYTES = 1 << 20 };
     // Polled because room in a share of memory depends on all other shares, so no release can
@@ -173,7 +173,7 @@ static enum proto_rocketmq_result code_of(enum broker_reason reason) {
     case BROKER_REASON_SCHEMA:
     case BROKER_REASON_NOT_ENCRYPTED: return PROTO_ROCKETMQ_ILLEGAL_MESSAGE;
     default:
-        // Java 4.9 does not send again after "busy".
+        // A temporary failure is not reported as "busy", after which Java 4.9 does not retry.
         return broker_reason_is_temporary(reason) ? PROTO_ROCKETMQ_UNAVAILABLE
                                                   : PROTO_ROCKETMQ_ERROR;
     }

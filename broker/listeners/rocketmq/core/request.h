@@ -52,16 +52,16 @@ bool rocketmq_need_number(struct rocketmq_request *request, const char *name, in
 bool rocketmq_need_group(struct rocketmq_request *request, struct rt_bytes group);
 // The body as a JSON object. The caller drops it.
 bool rocketmq_need_json(struct rocketmq_request *request, json_t **object);
-// Copies a member of an object. Empty: it is no string.
+// Copies a string member of an object. The result is empty if it is no string.
 struct rt_bytes rocketmq_json_text(const json_t *object, const char *name, struct rt_arena *arena);
 
 // Charges the arena and `more` bytes to the memory in flight of the connection's account.
 void rocketmq_request_charge(struct rocketmq_request *request, size_t more);
-// The same after the handler has expanded its input by `bytes` in the arena. They also count
-// towards the limit at which the connection is not read.
+// Like rocketmq_request_charge, after the handler has expanded its input by `bytes` in the arena.
+// They also count towards the limit at which the connection is not read.
 void rocketmq_request_grow(struct rocketmq_request *request, size_t bytes);
-// For input that may expand many times. false: memory is tight, so the connection is not read, and
-// the handler gets the request again later.
+// Call this before expanding input that may grow many times. Returns false if memory is tight; the
+// connection is then not read, and the handler gets the request again later.
 bool rocketmq_request_may_grow(struct rocketmq_request *request);
 
 // ANSWERING. `name` is static; the value is copied.
@@ -79,12 +79,12 @@ static inline void rocketmq_answer_ok(struct rocketmq_request *request) {
 void rocketmq_answer_json(struct rocketmq_request *request, json_t *body);  // takes the reference
 void rocketmq_answer_remark(struct rocketmq_request *request, enum proto_rocketmq_result code,
                             struct rt_bytes remark, struct rt_bytes body);
-// Without the fields that were added.
+// Replies with an error, without the fields that were added.
 void rocketmq_refuse(struct rocketmq_request *request, enum proto_rocketmq_result code,
                      const char *format, ...) RT_PRINTF(3, 4);
-// With the code for a refusal of the service. That is never "no topic" or "not found".
+// Replies with the code for a refusal of the service. That is never "no topic" or "not found".
 void rocketmq_fail(struct rocketmq_request *request, const struct broker_refusal *refusal);
-// The result is not known now, and the client should ask again.
+// Replies that the result is not known now, and that the client should retry.
 void rocketmq_fail_for_now(struct rocketmq_request *request, const char *why);
 void rocketmq_end_silently(struct rocketmq_request *request);
 

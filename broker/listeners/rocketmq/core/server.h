@@ -47,13 +47,14 @@ enum rocketmq_statistic {
 struct rocketmq_handler {
     int32_t code;
     void (*handle)(struct rocketmq_request *request);  // ends the request now or later (request.h)
-    // Clients take an error for an answer, so after a failure they get nothing, and ask again. Only
-    // those of version 5 are told of a refused login or permission.
+    // Clients take an error for a valid result, so after a failure they get no response, and retry.
+    // Only clients of version 5 are told of a refused login or permission.
     bool is_silent_in_doubt;
     // Go's client 2.1.2 takes every answer for a success. Only Java's is known to read the code, so
     // the others get no answer after any failure.
     bool answers_only_success;
-    // Not 0: this is checked first, for the group in the field `group`, or else for the cluster.
+    // If not 0, this permission is checked first: for the group in the field `group`, or else for
+    // the cluster.
     enum broker_operation needs;
     const char *group;
 };
@@ -61,13 +62,14 @@ struct rocketmq_handler {
 // Each function may be NULL.
 struct rocketmq_module {
     void (*open)(struct rocketmq_server *server);  // allocates its item of `states`
-    // The topics have closed, and so have the connections of this loop. Ends timers and other work.
-    // What takes longer, or runs on another loop, holds a reference to the service.
+    // Called when the topics and this loop's connections have closed. Ends timers and other work.
+    // Work that takes longer, or runs on another loop, holds a reference to the service.
     void (*close)(struct rocketmq_server *server);
-    // Frees what that item owns, on the first loop, after the services of all loops have closed.
+    // Frees what the module's item of `states` owns, on the first loop, after the services of all
+    // loops have closed.
     void (*destroy)(struct rocketmq_server *server);
-    // The connection has closed, and all its requests have ended. Releases its item of the
-    // connection's `states`.
+    // Called when the connection has closed and all its requests have ended. Releases the module's
+    // item of the connection's `states`.
     void (*forget_conn)(struct rocketmq_conn *conn);
 };
 
@@ -88,8 +90,8 @@ struct rocketmq_server {
     void (*const *visitors)(struct rocketmq_visit *visit);  // by subject (fanout.h)
     struct rt_list conns;
     struct rt_buf encoded;
-    // By which requests have grown although memory was tight. A port has one tenant, which must not
-    // wait for another.
+    // The bytes by which requests have grown although memory was tight. They are counted per port,
+    // since a port has one tenant, which must not wait for another.
     size_t overdrawn_bytes[ROCKETMQ_PORTS_MAX];
 };
 

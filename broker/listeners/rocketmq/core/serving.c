@@ -10,7 +10,8 @@ enum {
     LOGIN_MS = 30000,
     IDLE_MS = 120000,  // four heartbeats
     DRAIN_MS = 2000,
-    // A connection with more in its requests is not read. A consumer has one for each queue.
+    // A connection whose running requests exceed these limits is not read. A consumer has one
+    // request for each queue.
     RUNNING_MAX = 16384,
     RUNNING_BYTES_MAX = 16 << 20,
     OUTPUT_HIGH_BYTES = 4 << 20,
@@ -220,7 +221,8 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
 
 // ENDING
 
-// A handler may end any request of its connection, so the list is not walked.
+// Takes the requests off the list one by one, since a handler may end any request of its
+// connection.
 static void requests_hurry(struct rocketmq_conn *conn) {
     struct rt_list left;
     rt_list_init(&left);

@@ -11,7 +11,8 @@
 struct rocketmq_act {
     struct coord_group *group;
     struct rt_reader input;  // behind the verb, for each of the two steps
-    // Without changes an empty append shows that no other broker has taken the coordinator.
+    // If there are no changes, an empty append proves that no other broker has taken over the
+    // coordinator.
     bool needs_proof;
     bool lacks_room;  // the call is refused, after the changes that fitted
     struct rt_buf answer;

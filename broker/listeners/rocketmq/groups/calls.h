@@ -33,7 +33,7 @@ enum rocketmq_switch {
     ROCKETMQ_POPS = 8
 };
 
-// The stored configs of a group. Those with a prefix end in a topic's name for clients.
+// The stored configs of a group. A _PREFIX name is followed by a topic's name as clients know it.
 #define ROCKETMQ_CONFIG_JSON "settings"  // as mqadmin shows them
 #define ROCKETMQ_CONFIG_OFF "off"        // set or not, like the next
 #define ROCKETMQ_CONFIG_NO_BROADCAST "no_broadcast"
@@ -52,12 +52,13 @@ struct rocketmq_mark {
     // When the client's request came; it orders calls that overtake each other. In the answer to
     // ROCKETMQ_SYNC the coordinator's time.
     uint64_t stamp_ns;
-    // From the coordinator: the number of a reset that no client has followed. To it: the last one
-    // that a client has followed. 0: none. For locks see locks.c.
+    // In a reply from the coordinator: the number of a reset that no client has followed. In a
+    // request: the last reset that a client has followed. 0 means none. For locks see locks.c.
     uint64_t reset;
 };
 void rocketmq_mark_append(struct rt_buf *out, const struct rocketmq_mark *mark);
-// False: there is no further one, or the reader has failed. The mark borrows from the bytes.
+// Returns false if there is no further mark, or the reader has failed. The mark borrows from the
+// bytes.
 bool rocketmq_mark_read(struct rt_reader *reader, struct rocketmq_mark *mark);
 
 enum { ROCKETMQ_QUEUE_KEY_SIZE = sizeof(uint32_t) + PROTO_ROCKETMQ_TOPIC_BYTES_MAX };
@@ -79,7 +80,7 @@ static inline struct rocketmq_groups *rocketmq_groups_of(const struct rocketmq_s
 void rocketmq_groups_open(struct rocketmq_server *server);
 void rocketmq_groups_destroy(struct rocketmq_server *server);
 
-// The time since 1970, but higher than each earlier result on this loop.
+// Returns the time since 1970, but higher than each earlier result on this loop.
 uint64_t rocketmq_stamp_next(struct rocketmq_server *server);
 
 typedef void rocketmq_asked_fn(struct rocketmq_request *request,

@@ -29,7 +29,8 @@ static bool is_of_topic(const struct coord_offset *offset, const struct rocketmq
     return memcmp(&offset->topic_id, &mark->topic_id, sizeof(mark->topic_id)) == 0;
 }
 
-// On a topic from a backup the offset of a former topic does not count, so that its mirror decides.
+// On a topic restored from a backup, the offset of a former topic is ignored, so that the group's
+// mirror decides.
 static bool offset_find_valid(struct coord_group *group, const struct rocketmq_mark *mark,
                               struct coord_offset *found) {
     const uint8_t *end = (const uint8_t *)&mark->topic_id + BROKER_RESTORED_ID_AT;
@@ -38,20 +39,21 @@ static bool offset_find_valid(struct coord_group *group, const struct rocketmq_m
             memcmp(end, BROKER_RESTORED_ID_END, BROKER_RESTORED_ID_SIZE) != 0);
 }
 
-// A broker whose clock is ahead must not hold up the commits of others.
+// Caps the stamp at now: a broker whose clock is ahead must not hold up the commits of others.
 static uint64_t stamp_ms(const struct rocketmq_act *act, const struct rocketmq_mark *mark) {
     const uint64_t now_ms = coord_wall_ms(act->group->groups), ms = mark->stamp_ns / RT_NS_PER_MS;
     return ms < now_ms ? ms : now_ms;
 }
 
-// A time in the future is that of a former coordinator's clock, and orders nothing.
+// Ignores a time in the future, which comes from a former coordinator's clock and orders nothing.
 static uint64_t former_ms(const struct rocketmq_act *act, const struct coord_offset *former) {
     return former && former->committed_ms <= coord_wall_ms(act->group->groups)
                ? former->committed_ms
                : 0;
 }
 
-// `former` NULL: the queue has no record. `*added` counts the new records of this call.
+// `former` is NULL if the queue has no record. `*added` counts the bytes of this call's new
+// records.
 static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mark,
                        const struct coord_offset *former, bool is_reset, size_t *added) {
     struct coord_group *group = act->group;
@@ -74,8 +76,8 @@ static void offset_put(struct rocketmq_act *act, const struct rocketmq_mark *mar
     coord_changes_divide(act->changes);
 }
 
-// A late commit may move the group back, but never forward. A client of a topic that was created
-// again has an offset of the former one, so it is sent to the start as by a reset.
+// A late commit may move the group back, but never forward. If the topic was recreated, the client
+// has an offset of the former topic, so it is sent to the start as by a reset.
 static void commit_decide(struct rocketmq_act *act, struct rocketmq_mark mark, size_t *added) {
     struct coord_offset former;
     if (!offset_find_valid(act->group, &mark, &former)) {

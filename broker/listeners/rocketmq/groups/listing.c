@@ -72,8 +72,8 @@ static void groups_take(struct listing *self, struct rt_bytes parts) {
     }
 }
 
-// A call reaches a coordinator by the name of any of its groups. Until the number of coordinators
-// is known it is one that may be asked again.
+// A call reaches a coordinator by the name of any of its groups. While the number of coordinators
+// is unknown, the call goes to one that may later be asked again.
 static void on_listed(struct rocketmq_request *request, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
     struct listing *self = request->state;

@@ -78,7 +78,7 @@ static rt_err kind_apply(struct coord_group *group, const struct broker_record *
     return RT_OK;
 }
 
-// Renewals are not stored, so each lock counts as renewed now.
+// Renewals are not stored, so at the start each lock counts as just renewed.
 static void kind_start(struct coord_group *group) {
     const uint64_t now_ns = coord_wall_ms(group->groups) * RT_NS_PER_MS;
     for (struct lock *lock = first_lock(group); lock; lock = lock->hh.next) {
@@ -113,7 +113,8 @@ bool rocketmq_group_has_locks(const struct coord_group *group) {
     return lock != NULL;
 }
 
-// An append under way may give an expired lock to another client.
+// Removes expired locks, but not while an append is under way, which may give one to another
+// client.
 void rocketmq_locks_review(struct coord_group *group) {
     struct rocketmq_act act = {.group = group};
     for (struct lock *lock = group->appends ? NULL : first_lock(group); lock;

@@ -31,7 +31,8 @@ struct rocketmq_offset_cache {
     struct broker_remote_call call;
     struct rt_timer timer;
     uint64_t due_ns, used_ns;
-    // The coordinator's clock is at least so far ahead, by the last answer and by the one before.
+    // How far the coordinator's clock is at least ahead of this one, by the last reply and by the
+    // one before.
     uint64_t lead_ns, sent_lead_ns;
     unsigned failures;
     uint8_t switches;
@@ -185,7 +186,7 @@ static void place_succeed(struct rocketmq_offset_cache *self, struct place *plac
     }
 }
 
-// A commit is repeated with its stamp, unless a newer one waits. Pulls go on without the
+// A failed commit is retried with its stamp, unless a newer one waits. Pulls go on without the
 // coordinator, so that consumers can read while nothing can be stored.
 static void place_fail(struct rocketmq_offset_cache *self, struct place *place,
                        const struct broker_refusal *refusal) {
@@ -290,7 +291,7 @@ static bool offset_cache_grow(struct rocketmq_offset_cache *self, size_t more) {
                              self->charge.bytes + more);
 }
 
-// NULL: the tenant has no memory left.
+// Returns NULL if the tenant has no memory left.
 static struct rocketmq_offset_cache *offset_cache_open(struct rocketmq_request *request,
                                                        struct rt_bytes group) {
     const struct rocketmq_conn *conn = request->conn;
@@ -337,7 +338,7 @@ static struct place *place_find(struct rocketmq_offset_cache *self, struct rt_by
     return place;
 }
 
-// Notes a request of a member for the next call. NULL: the tenant has no memory left.
+// Records a member's request for the next call. Returns NULL if the tenant has no memory left.
 static struct place *place_note(struct rocketmq_offset_cache *self,
                                 const struct rocketmq_topic *topic, uint32_t queue,
                                 int64_t commit) {

@@ -17,9 +17,9 @@ struct rocketmq_exchange {
     // A pull's commit is stored later. It waits only if this loop has not heard of its queue yet.
     bool is_pull;
     int64_t pulled;  // the offset at which it begins
-    // Runs once, maybe at once. `offset` is the stored one; -1: there is none. For a pull it is
-    // that of a reset, to which the client has to move. A pull is refused if its group is switched
-    // off.
+    // Runs once, maybe at once. `offset` is the stored one, or -1 if there is none. For a pull it
+    // is that of a reset, to which the client has to move. A pull is refused if its group is
+    // switched off.
     void (*done)(struct rocketmq_exchange *exchange, const struct broker_refusal *refusal,
                  int64_t offset);
 
@@ -29,7 +29,8 @@ struct rocketmq_exchange {
 void rocketmq_exchange_start(struct rocketmq_exchange *exchange, const struct rocketmq_topic *topic,
                              uint32_t queue);
 
-// The question is a group's key. The visit ends when this loop has asked the coordinator again.
+// The visit's query is a group's key. The visit ends when this loop has asked the coordinator
+// again.
 void rocketmq_offset_cache_visit(struct rocketmq_visit *visit);
 void rocketmq_offset_caches_close(struct rocketmq_server *server);
 

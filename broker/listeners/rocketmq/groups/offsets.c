@@ -25,7 +25,8 @@ static void offset_answer(struct rocketmq_request *request, int64_t offset) {
     rocketmq_answer_ok(request);
 }
 
-// After "no offset" a client asks for the end, and would skip what arrives in between.
+// Replies with the start of a small or empty queue. After "no offset" a client asks for the end,
+// and would skip what arrives in between.
 static void on_bounds(struct rocketmq_sheet *sheet) {
     const struct broker_offset_answer *answer = &sheet->rows->lookup.answer;
     const struct broker_offset_bounds *bounds = &answer->bounds;
@@ -35,7 +36,8 @@ static void on_bounds(struct rocketmq_sheet *sheet) {
     offset_answer(sheet->request, is_small || bounds->start == bounds->end ? bounds->start : -1);
 }
 
-// The owner may have had no awaited offset because it had just been committed.
+// Handles the second read, made because the owner may have had no awaited offset since it had just
+// been committed.
 static void on_read_again(struct rocketmq_exchange *exchange, const struct broker_refusal *refusal,
                           int64_t offset) {
     struct offset_request *self = rt_container_of(exchange, struct offset_request, exchange);
@@ -45,7 +47,8 @@ static void on_read_again(struct rocketmq_exchange *exchange, const struct broke
     rocketmq_sheet_fill(self->sheet, NULL, on_bounds);
 }
 
-// A group whose position has come from another region goes on there, also before its commit.
+// A group whose position has come from another region continues from it, even before it is
+// committed.
 static void on_mirror(struct broker_retried_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
     struct offset_request *self = rt_container_of(call, struct offset_request, call);
@@ -59,7 +62,7 @@ static void on_mirror(struct broker_retried_call *call, const struct broker_refu
     rocketmq_exchange_start(&self->exchange, self->topic, (uint32_t)self->queue);
 }
 
-// A group that has popped goes on where it was.
+// A group that has used POP continues from its POP position.
 static void on_popped(struct rocketmq_sheet *sheet) {
     struct rocketmq_request *request = sheet->request;
     struct offset_request *self = request->state;

@@ -165,7 +165,7 @@ void rocketmq_progress_handle(struct rocketmq_request *request) {
                              on_offsets);
 }
 
-// RESETS. A row has its target.
+// RESETS. A row's `offset` is its target.
 
 static bool target_take(struct rocketmq_row *row) {
     const struct broker_offset_answer *answer = &row->lookup.answer;

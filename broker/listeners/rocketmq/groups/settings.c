@@ -87,7 +87,7 @@ struct change {
     struct rocketmq_lookup lookup;
 };
 
-// A loop that was not reached hears of it by its next call.
+// Failures are ignored: a loop that was not reached learns of the change with its next call.
 static void on_told(struct broker_broadcast *fanout, const char *why, struct rt_bytes answers) {
     const struct change *self = rt_container_of(fanout, struct change, fanout);
     (void)why;
@@ -180,7 +180,7 @@ static void on_may_change(struct rocketmq_request *request) {
     change_send(request);
 }
 
-// The grant to consume is not enough, since it is on any one topic. It frees `bytes`.
+// Needs BROKER_MANAGE, since the grant to consume may be on just one topic. Frees `bytes`.
 static void change_start(struct rocketmq_request *request, const char *action,
                          struct rt_bytes group, enum rocketmq_verb verb, struct rt_buf *bytes) {
     const struct change *self = change_new(request, action, group, verb, bytes);

@@ -22,9 +22,9 @@ void rocketmq_request_group_settings(struct rocketmq_request *request, struct rt
 
 // Returns the settings as mqadmin shows them. `stored` may be empty.
 json_t *rocketmq_settings_json(struct rt_bytes group, struct rt_bytes stored);
-// Stores a change of an operator as rocketmq_coordinator_ask(), audits it, and lets all loops hear
-// of it. Then it answers with `body`, which lives as long as the request. It takes its `state`,
-// and frees `bytes`.
+// Stores an operator's change as rocketmq_coordinator_ask() does, audits it, and notifies all
+// loops. Then replies with `body`, which lives as long as the request. Takes over the request's
+// `state`, and frees `bytes`.
 void rocketmq_group_change(struct rocketmq_request *request, const char *action,
                            struct rt_bytes group, enum rocketmq_verb verb, struct rt_buf *bytes,
                            struct rt_bytes body);

@@ -28,7 +28,7 @@ static struct checker *checker_of(struct broker_subscriber_owner *owner) {
     return rt_container_of(owner, struct checker, owner);
 }
 
-// The next round makes another one, if the connection is still a producer.
+// The next round creates a new checker if the connection is still a producer.
 static void checker_free(struct checker *self) {
     struct checker *all = self->conn->states[ROCKETMQ_HALVES];
     HASH_DEL(all, self);

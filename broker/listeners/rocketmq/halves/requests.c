@@ -124,7 +124,7 @@ void rocketmq_half_prepare(struct rocketmq_request *request, const struct rocket
                             half_store);
 }
 
-// VERDICTS. Clients want no answer. A verdict that fails is asked for again by a check.
+// VERDICTS. Clients expect no response. If a verdict fails, a later check asks for it again.
 
 struct verdict {
     struct rocketmq_request *request;

@@ -12,7 +12,8 @@ enum { ROUND_MS = 5000, ROUND_MIN_MS = 250 };  // the usual and the least time b
 
 // THE TABLE
 
-// No checksum, for which a client could choose a name that takes the verdicts of another topic.
+// Uses SHA-256: with a checksum, a client could choose a name that takes the verdicts of another
+// topic.
 uint64_t rocketmq_half_tag(struct rt_bytes topic) {
     uint8_t digest[RT_SHA256_SIZE];
     rt_sha256_of(topic, digest);
@@ -110,7 +111,8 @@ static enum broker_name_state staging_state_of(void *context, const char *space,
                                                                           : BROKER_NAME_HAS_ENDED;
 }
 
-// A staging topic may miss in one list because it is new.
+// A staging topic is dropped only if two lists lack it, since a new one may be missing from the
+// first.
 static void on_listed(struct broker_staging_list *list, rt_err err) {
     struct rocketmq_halves *self = rt_container_of(list, struct rocketmq_halves, list);
     struct rocketmq_staging *staging, *next;

@@ -1,4 +1,5 @@
-// The queues of a consumer that leaves their division to the broker. One that pops gets them all.
+// Assigns queues to a consumer that leaves their division to the broker. A POP consumer gets them
+// all.
 #include "broker/listeners/rocketmq/clients/members.h"
 #include "broker/listeners/rocketmq/core/handlers.h"
 #include "broker/listeners/rocketmq/core/names.h"
@@ -24,7 +25,7 @@ static void list_answer(const struct assignment *self, json_t *list) {
     rocketmq_answer_json(self->request, json_pack("{so}", "messageQueueAssignments", list));
 }
 
-// As Java's clients divide them, since members of both kinds may be in one group.
+// Divides the queues as Java's clients do, since members of both kinds may be in one group.
 static void share_answer(const struct assignment *self, size_t rank, size_t members) {
     const bool is_circle = rt_bytes_equal(self->strategy, RT_BYTES_LITERAL("AVG_BY_CIRCLE"));
     const size_t each = self->queues / members, rest = self->queues % members;

@@ -1,5 +1,5 @@
 // Moves messages that have used up their retries to the dead letters of their group. Each is
-// acknowledged only after its letter is stored.
+// acknowledged only after its dead letter is stored.
 #include "broker/forms/records.h"
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/pop/popper.h"
@@ -7,7 +7,7 @@
 #include "broker/listeners/rocketmq/write/delays.h"
 
 // Unlike ../retries/letters.h this copies the stored form, so that a message of another protocol
-// needs not keep the limits of RocketMQ's producers.
+// need not meet the limits of RocketMQ's producers.
 enum { ADDED_PROPERTIES = 3 };
 
 struct burial {
@@ -40,7 +40,8 @@ const struct broker_message *rocketmq_loan_render(const struct rocketmq_popper *
 
 // THE LETTER
 
-// A letter of a letter keeps its origin, which decides who may read it.
+// Whether the dead letter replaces this property. One made from another dead letter keeps its
+// origin, which decides who may read it.
 static bool is_replaced(struct rt_bytes name, bool is_from_letters) {
     return rt_bytes_equal(name, RT_BYTES_LITERAL(ROCKETMQ_RETRIES_PROPERTY)) ||
            (!is_from_letters && (rt_bytes_equal(name, RT_BYTES_LITERAL("RETRY_TOPIC")) ||

@@ -32,7 +32,7 @@ static struct pop *pop_of(struct rocketmq_popper *popper) {
 
 // ANSWERING
 
-// Each lists the queues, with semicolons between them.
+// Both texts list the queues, separated by semicolons.
 struct places {
     struct rt_buf starts, offsets;
 };
@@ -64,7 +64,7 @@ static void pop_hurry(struct rocketmq_request *request) {
     pop_answer(self, &(struct places){0}, RT_BYTES(NULL, 0));
 }
 
-// Runs again after each check of a permission. A loan that cannot be given comes back later.
+// Runs again after each permission check. A loan that cannot be delivered comes back later.
 static void loans_deliver(struct rocketmq_request *request) {
     struct pop *self = pop_of(request->state);
     struct broker_entry_decoder *decoder =
@@ -123,7 +123,7 @@ static void on_borrowed(struct broker_borrowing *borrowing, const struct broker_
     loans_deliver(request);
 }
 
-// The arena keeps the dead letters of this request, so it ends when they are many.
+// The request ends once it has made many dead letters, since its arena keeps them all.
 static void borrowing_start(struct rocketmq_popper *popper) {
     struct pop *self = pop_of(popper);
     struct rocketmq_request *request = popper->request;
@@ -140,7 +140,7 @@ static void borrowing_start(struct rocketmq_popper *popper) {
     broker_borrowing_start(request->server->service, borrowing);
 }
 
-// A group that has pulled goes on where it was.
+// A group that has used pulls continues from its committed offsets.
 static void on_settings(struct rocketmq_popper *popper) {
     struct pop *self = pop_of(popper);
     struct rocketmq_request *request = popper->request;

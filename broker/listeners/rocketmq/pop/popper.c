@@ -21,7 +21,8 @@ void rocketmq_popper_open(struct rocketmq_popper *popper) {
     struct rocketmq_request *request = popper->request;
     const struct rt_bytes group = popper->group = rocketmq_field(request, "consumerGroup");
     const struct rt_bytes topic = rocketmq_field(request, "topic");
-    // Clients would acknowledge its messages under the name of another topic.
+    // Refuses a retry topic: clients would acknowledge its messages under the name of another
+    // topic.
     if (rocketmq_topic_holds_retries(topic))
         return rocketmq_refuse(request, PROTO_ROCKETMQ_BAD_ARGUMENT,
                                "A retry topic can only be pulled");

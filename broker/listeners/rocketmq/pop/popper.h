@@ -10,7 +10,7 @@
 #include "broker/service/leases/borrowing.h"
 #include "broker/service/rpc/retry.h"
 
-// It is the request's `state`, and lives as long as the request.
+// The state of a POP request. It is the request's `state`, and lives as long as the request.
 struct rocketmq_popper {
     struct rocketmq_request *request;
     void (*next)(struct rocketmq_popper *popper);
@@ -26,11 +26,11 @@ void rocketmq_popper_open(struct rocketmq_popper *popper);
 // A connection remembers the settings for a few seconds.
 void rocketmq_popper_find_settings(struct rocketmq_popper *popper);
 
-// The `reviveQid` of the topic's handles. It tells them from those of another group, topic or
-// cluster, and of an earlier topic of that name.
+// Returns the `reviveQid` of the topic's handles. It tells them apart from those of another group,
+// topic or cluster, and of an earlier topic of that name.
 int64_t rocketmq_popper_mark(const struct rocketmq_popper *popper);
 
-// Acknowledges a message, or with `hides_ms` from 0 on hides it for that time. The caller has set
+// Acknowledges a message, or hides it for `hides_ms` if that is not negative. The caller has set
 // the `done` of `call`.
 void rocketmq_popper_settle(const struct rocketmq_popper *popper, uint32_t queue, int64_t offset,
                             uint64_t holder, int64_t hides_ms, struct broker_retried_call *call);
@@ -48,15 +48,15 @@ static inline uint32_t rocketmq_loan_queue(const struct rocketmq_popper *popper,
                                            const struct broker_loan *loan) {
     return (uint32_t)(popper->queue < 0 ? (int64_t)loan->topic : popper->queue);
 }
-// Gives the message of a loan in both forms. They are valid until the decoder or `scratch` is used
-// again. Returns NULL if it cannot be read.
+// Returns the stored form of a loan's message, and renders RocketMQ's form. Both are valid until
+// the decoder or `scratch` is used again. Returns NULL if the message cannot be read.
 const struct broker_message *rocketmq_loan_render(const struct rocketmq_popper *popper,
                                                   const struct broker_loan *loan,
                                                   struct broker_entry_decoder *decoder,
                                                   struct rt_buf *scratch,
                                                   struct proto_rocketmq_message *message);
-// Whether the loan only stands for a message that is too large. A consumer that acknowledged the
-// loan would lose the message, and so would a move to the dead letters.
+// Whether the loan is only a placeholder for a message that is too large. A consumer that
+// acknowledged the loan would lose the message, and so would a move to the dead letters.
 bool rocketmq_loan_lacks_body(const struct broker_message *stored);
 
 #endif

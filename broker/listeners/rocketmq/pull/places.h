@@ -32,7 +32,8 @@ void rocketmq_place_keep(struct rocketmq_place *place);  // its scan has no read
 void rocketmq_place_free(struct rocketmq_place *place);  // instead; may be NULL
 void rocketmq_places_forget(struct rocketmq_conn *conn);
 
-// The bytes that one read may bring, so that those of all places of the connection are bounded.
+// Returns the byte limit of one read, chosen so that the reads of all the connection's places are
+// bounded.
 size_t rocketmq_place_read_bytes(const struct rocketmq_place *place);
 
 #endif

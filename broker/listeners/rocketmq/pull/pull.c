@@ -135,7 +135,8 @@ static void more_read(struct pull *self) {
                                                 .context = self});
 }
 
-// A refusal ends the request without a word to this file, so the pull must hold nothing.
+// Releases the pull's place first, since a refusal ends the request without calling back into this
+// file.
 static void origin_check(struct pull *self, struct broker_access access) {
     self->checked = broker_scan_offset(self->place->scan);
     self->request->hurry = NULL;

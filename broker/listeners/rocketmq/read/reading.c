@@ -18,8 +18,8 @@ bool rocketmq_origin_needs_check(struct rocketmq_request *request,
     return !broker_access_is_known(&conn->permitted, access);
 }
 
-// FINDING. In a log that has leapt a locator fits several offsets. A read at one of them passes the
-// gap, so there are about as many reads as leaps.
+// FINDING. In a log whose offsets have jumped, a locator fits several offsets. A read at one of
+// them skips the gap, so there are about as many reads as jumps.
 
 struct search {
     struct rocketmq_finding *finding;
@@ -38,7 +38,8 @@ static void search_end(struct search *self, const struct broker_refusal *refusal
     self->finding->done(self->finding, refusal, refusal ? NULL : self->found);
 }
 
-// The first half of an id is the address at which the client has reached the cluster.
+// Ignores the first half of an id, which is the address at which the client has reached the
+// cluster.
 static bool has_id(const struct proto_rocketmq_message *message, struct rt_bytes id) {
     enum { HALF = PROTO_ROCKETMQ_ID_DIGITS / 2 };
     const struct rt_bytes unique = proto_rocketmq_property(message->properties, "UNIQ_KEY");
@@ -84,7 +85,8 @@ static void on_end_confirmed(struct broker_offset_lookup *lookup,
     wanted_read(self);
 }
 
-// A broker that has lost the topic would not know its last messages.
+// Confirms the log's end before giving up, since a broker that has lost the topic would not know
+// its last messages.
 static void search_from(struct search *self, int64_t least) {
     if (self->finding->has_offset) return search_end(self, NULL);
     self->wanted = rocketmq_locator_offset(self->finding->locator, least);

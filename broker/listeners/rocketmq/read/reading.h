@@ -24,8 +24,8 @@ struct rocketmq_finding {
     int64_t offset;
     // Empty, or the message has to have this UNIQ_KEY, or this id if it has none.
     struct rt_bytes id;
-    // Runs once, in a later turn. Both NULL: the topic certainly has no such message. The message
-    // lives as long as the request.
+    // Runs once, in a later turn. If `refusal` and `message` are both NULL, the topic certainly has
+    // no such message. The message lives as long as the request.
     void (*done)(struct rocketmq_finding *finding, const struct broker_refusal *refusal,
                  const struct proto_rocketmq_message *message);
 };
@@ -33,10 +33,9 @@ void rocketmq_finding_start(struct rocketmq_finding *finding);
 // Returns -1 if the locator fits no queue of the topic.
 int64_t rocketmq_queue_of_locator(const struct rocketmq_topic *topic, int64_t locator);
 
-// A group's right opens its retries and dead letters, and is easy to get. So each of their messages
-// also needs the right to consume the topic that it came from. Returns true, and the access for
-// rocketmq_request_permit_unnamed(), if that right is not known. The access borrows from the
-// request.
+// Returns true, and the access for rocketmq_request_permit_unnamed(), if the right to consume the
+// message's original topic is not known. Retries and dead letters need that right too, since a
+// group's right opens them and is easy to get. The access borrows from the request.
 bool rocketmq_origin_needs_check(struct rocketmq_request *request,
                                  const struct proto_rocketmq_message *message,
                                  struct broker_access *access);

@@ -1,4 +1,4 @@
-// From a stored message of any protocol to RocketMQ's.
+// Converts a stored message of any protocol to RocketMQ's form.
 #include "broker/listeners/rocketmq/core/names.h"
 #include "broker/listeners/rocketmq/read/reading.h"
 #include "broker/listeners/rocketmq/topics/locators.h"
@@ -14,8 +14,8 @@ static int32_t number_of(struct rt_bytes text) {
     return proto_decimal_read(text, &number) ? (int32_t)number : 0;
 }
 
-// Clients drop a message without its tag, and a retry needs its topic. So no other property may
-// take their room.
+// These properties are written first, so that no other takes their space: clients drop a message
+// without its tag, and a retry needs its topic.
 static bool comes_first(struct rt_bytes name) {
     return IS(name, "TAGS") || IS(name, "RETRY_TOPIC") || IS(name, "UNIQ_KEY");
 }
@@ -38,7 +38,7 @@ static void properties_render(const struct rocketmq_conn *conn, const struct bro
         if (IS(name, "half.id")) out->system_flags |= PROTO_ROCKETMQ_COMMITTED;
         shows_key |= IS(name, "KEYS") || IS(name, "__SHARDINGKEY");
     }
-    // A consumer sends its reply to the topic that this names.
+    // A consumer sends its reply to the reply topic of this cluster name.
     proto_rocketmq_property_append(text, RT_BYTES_LITERAL("CLUSTER"),
                                    rt_bytes_of(conn->server->settings->cluster));
     if (stored->has_key && stored->key.size && !shows_key)

@@ -29,12 +29,13 @@ struct rocketmq_sheet {
 struct rocketmq_sheet *rocketmq_sheet_new(struct rocketmq_request *request,
                                           const struct rocketmq_topic *topic, uint32_t first,
                                           uint32_t count);
-// Asks the questions of the rows, then runs `done`, or ends the request with the reason.
-// `answered` may be NULL, and returns true if it has set a further question.
+// Runs the lookups of the rows, then `done`, or ends the request with the reason. `answered` may be
+// NULL, and returns true if it has set a further lookup for its row.
 void rocketmq_sheet_fill(struct rocketmq_sheet *sheet, bool (*answered)(struct rocketmq_row *row),
                          void (*done)(struct rocketmq_sheet *sheet));
 
-// The keys of mqadmin's tables are objects, so they are no JSON. The first key begins the table.
+// Prints a row's key. The keys of mqadmin's tables are objects, so the tables are not valid JSON.
+// The first key also begins the table.
 void rocketmq_row_key_print(const struct rocketmq_row *row, struct rt_buf *out);
 
 #endif

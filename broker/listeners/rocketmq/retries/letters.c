@@ -36,7 +36,8 @@ struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_m
     proto_rocketmq_id_encode(message->store_host, message->locator, id);
     (void)proto_rocketmq_property_append(&text, RT_BYTES_LITERAL("DELAY"),
                                          rt_decimal_print(level, digits));
-    // A producer must not choose the topic whose right the group's retries need.
+    // Ignores a RETRY_TOPIC from the producer, which must not choose the topic whose right the
+    // group's retries need.
     const bool is_first = !rocketmq_group_of_topic(message->topic).size;
     property_keep(&text, is_first ? RT_BYTES(NULL, 0) : rest, "RETRY_TOPIC", message->topic);
     property_keep(&text, rest, "ORIGIN_MESSAGE_ID", RT_BYTES(id, sizeof(id)));
@@ -111,7 +112,7 @@ struct retry_send {
     void *state;  // the caller's
 };
 
-// A program that sends a dead letter again would otherwise delay it.
+// Clears the delay level, or a program that resends a dead letter would delay it.
 static void level_clear(struct proto_rocketmq_message *message, struct rt_arena *arena) {
     struct rt_bytes rest = message->properties, name, value;
     struct rt_buf text = {0};
@@ -124,7 +125,7 @@ static void level_clear(struct proto_rocketmq_message *message, struct rt_arena 
     rt_buf_fini(&text);
 }
 
-// A retry would break the order of a group with locks.
+// In a group with locks the message is dead at once, since a retry would break the order.
 static void on_settings(struct rocketmq_request *request,
                         const struct rocketmq_group_settings *settings) {
     const struct retry_send *self = request->state;

@@ -12,7 +12,7 @@
 struct proto_rocketmq_message rocketmq_failed_copy(const struct proto_rocketmq_message *message,
                                                    int64_t level, struct rt_arena *arena);
 
-// `offset` -1: the message is delayed.
+// `offset` is -1 if the message is delayed.
 typedef void rocketmq_stored_fn(struct rocketmq_request *request, int64_t offset);
 
 // Both run `stored`, or end the request with the reason. The caller has checked the group's
@@ -24,7 +24,7 @@ void rocketmq_letter_store(struct rocketmq_request *request, struct rt_bytes gro
                            struct proto_rocketmq_message message, bool is_dead,
                            rocketmq_stored_fn *stored);
 // Stores the message of a send to %RETRY%GROUP as a retry, or as a dead letter if it has more than
-// `retries_max` retries or the group has locks. `retries_max` -1: the request names no limit.
+// `retries_max` retries or the group has locks. `retries_max` is -1 if the request names no limit.
 void rocketmq_retry_store(struct rocketmq_request *request, struct proto_rocketmq_message *message,
                           int64_t retries_max, rocketmq_stored_fn *stored);
 

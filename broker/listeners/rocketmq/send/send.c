@@ -71,7 +71,7 @@ static void receipt_send(struct sending *self, struct rt_bytes ids, int64_t offs
     rocketmq_answer_ok(request);
 }
 
-// Without an offset the locators lead to no message.
+// If the offset is unknown (negative), the locators in the receipt lead to no message.
 static void on_stored(struct rocketmq_request *request, int64_t offset) {
     enum { STEP = PROTO_ROCKETMQ_ID_DIGITS + 1 };
     struct sending *self = request->state;
@@ -225,7 +225,7 @@ void rocketmq_send_handle(struct rocketmq_request *request) {
                           ? "The body has more than 4 MiB"
                       : self->is_batch ? batch_read(self)
                                        : single_read(self);
-    // A body that is refused after its expansion counts, too, or one turn could expand hundreds.
+    // A body that is refused after its expansion is charged too, or one turn could expand hundreds.
     const bool was_wasted = why && self->message.system_flags & PROTO_ROCKETMQ_COMPRESSED;
     rocketmq_request_grow(request, request->arena.used_bytes - before +
                                        (was_wasted ? PROTO_ROCKETMQ_BODY_BYTES_MAX : 0));

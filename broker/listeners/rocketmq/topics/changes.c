@@ -87,7 +87,7 @@ static uint32_t partitions_wanted(const struct change *self) {
     return queues > least ? (uint32_t)queues : least;
 }
 
-// A limit that does not limit is not stored, so that it hides no partition that is added later.
+// A limit that covers all queues is not stored, so that it hides no partition that is added later.
 static void limit_put(json_t *properties, const char *key, int64_t value, uint32_t most,
                       bool is_new) {
     if (value < most)
@@ -182,7 +182,7 @@ void rocketmq_topic_update(struct rocketmq_request *request) {
     topic_find(request);
 }
 
-// DELETING. An absent topic is deleted, too, which completes a deletion that was interrupted.
+// DELETING. A deletion runs for an absent topic too, which completes an interrupted one.
 
 static void topic_remove(struct change *self, struct rt_bytes full, rocketmq_step_fn *next) {
     manage(self,
@@ -223,7 +223,8 @@ static void on_staging_topics_listed(struct broker_staging_list *listing, rt_err
     next_staging_remove(request);
 }
 
-// Committed half messages would wait for ever, or reach the next topic with this name.
+// Deletes the staging topics too, or committed half messages would wait for ever, or reach the next
+// topic with this name.
 static void staging_topics_remove(struct rocketmq_request *request) {
     struct change *self = request->state;
     self->listing = (struct broker_staging_list){on_staging, on_staging_topics_listed};
@@ -251,8 +252,8 @@ void rocketmq_topic_delete(struct rocketmq_request *request) {
             request, broker_topic_access(&self->lookup.topic.name, BROKER_OP_DELETE), topic_find);
 }
 
-// A name server keeps the queues of an ordered topic, so that its route stays the same while
-// brokers are away. That holds for every route here.
+// Accepts ORDER_TOPIC_CONFIG and stores nothing. A name server uses it to keep an ordered topic's
+// route the same while brokers are away, which holds for every route here.
 void rocketmq_order_change(struct rocketmq_request *request) {
     if (rt_bytes_equal(rocketmq_field(request, "namespace"),
                        RT_BYTES_LITERAL("ORDER_TOPIC_CONFIG")))

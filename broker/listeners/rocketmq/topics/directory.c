@@ -173,7 +173,8 @@ static void line_manage(struct line *line) {
     broker_principal_fini(&broker);
 }
 
-// EXEMPTING a topic of another protocol, before it is first used. It is undecided until then.
+// EXEMPTING a topic of another protocol from Kafka's defaults that would shorten its retention,
+// before it is first used. The topic is undecided until then.
 
 static void exemption_end(struct line *line, bool is_safe) {
     json_decref(line->properties);
@@ -211,7 +212,7 @@ static void on_retention(struct broker_defaults_query *defaults, rt_err err) {
     line_manage(line);
 }
 
-// Returns false if the topic needs none, whatever the retention of its namespace is.
+// Returns false if the topic needs no exemption, whatever the retention of its namespace is.
 static bool exemption_start(struct line *line, json_t *properties) {
     const bool is_known = line->needs_no_exemption;
     line->needs_no_exemption = false;

@@ -40,21 +40,22 @@ uint32_t rocketmq_first_queues(const struct broker_defaults_query *defaults, uin
 
 // LOOKUPS, which check no permission
 
-// Returns an existing topic from the cache, valid until the caller returns to the loop. NULL says
-// nothing, and neither does a queue beyond `partitions`.
+// Returns an existing topic from the cache, valid until the caller returns to the loop. NULL does
+// not mean that the topic is absent, nor is a queue beyond `partitions` known to be.
 const struct rocketmq_topic *rocketmq_directory_peek(struct rocketmq_server *server,
                                                      const char *space, struct rt_bytes given);
 
-// Owned by the caller, and zeroed but for its inputs, which are borrowed until `done`.
+// Owned by the caller, who sets the inputs and zeroes the rest. The inputs are borrowed until
+// `done`.
 struct rocketmq_lookup {
     const char *space;
     struct rt_bytes given;
     uint32_t partitions_min;  // the cache is not believed if it has fewer
     bool is_fresh;            // nor is it otherwise
     bool only_looks;          // the topic will not be used by offset, so its record is not changed
-    // Not 0: a missing topic is created with this many queues, if its namespace permits that. The
-    // topics of a group's retries and dead letters are created in any namespace.
-    // They get one queue, and a namespace's default for partitions precedes this number.
+    // If not 0, a missing topic is created with this many queues, if its namespace permits that.
+    // The topics of a group's retries and dead letters are created in any namespace, with one
+    // queue. A namespace's default for partitions takes precedence over this number.
     uint32_t creates;
     struct rocketmq_request *request;  // for the audit log of a creation; may be NULL
     struct rt_arena *arena;            // of the result

@@ -71,7 +71,7 @@ static void on_permitted(struct rocketmq_request *request) {
     rocketmq_lookup_start(request->server, lookup);
 }
 
-// A cached name needs no second check.
+// Copies a cached name without parsing it again.
 static struct broker_name name_copy(struct broker_name name, struct rt_arena *arena) {
     const uint8_t *from = name.full.data;
     name.full = rt_bytes_of(rt_arena_text(arena, name.full));

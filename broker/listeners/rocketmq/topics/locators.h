@@ -1,7 +1,7 @@
 // A locator is the number by which a client names a message: 21 bits of a hash of topic and queue,
-// and the low 42 bits of the offset. Nothing is stored for it, so it means the same on every
-// broker and after a restore. It may fit several queues, and several offsets
-// of a log that has leapt. Pure.
+// and the low 42 bits of the offset. Nothing is stored for it, so it means the same on every broker
+// and after a restore. It may fit several queues, and several offsets of a log whose offsets have
+// jumped. Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_ROCKETMQ_TOPICS_LOCATORS_H
 #define GEMINGA_BROKER_LISTENERS_ROCKETMQ_TOPICS_LOCATORS_H
 

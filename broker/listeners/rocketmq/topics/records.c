@@ -76,7 +76,8 @@ uint32_t rocketmq_first_queues(const struct broker_defaults_query *defaults, uin
     return wanted < defaults->partitions_max ? wanted : defaults->partitions_max;
 }
 
-// A namespace's default for Kafka's topics must not compact these, whose keys are not unique.
+// Sets cleanup.policy: a namespace's default for Kafka's topics must not compact RocketMQ's, whose
+// keys are not unique.
 struct broker_manage_request rocketmq_topic_creation(const struct rocketmq_server *server,
                                                      const struct broker_name *name,
                                                      uint32_t queues) {

@@ -16,7 +16,7 @@
 #define ROCKETMQ_PERMISSIONS_PROPERTY "rocketmq.perm"
 #define ROCKETMQ_MESSAGE_TYPE_PROPERTY "rocketmq.message.type"
 
-// Completes a topic that has its names.
+// Fills in a topic whose names are already set.
 void rocketmq_topic_describe(struct rocketmq_topic *topic,
                              const struct broker_topic_record *record);
 const char *rocketmq_message_type_find(struct rt_bytes text);  // static; NULL: it is none
@@ -33,7 +33,8 @@ struct broker_manage_request rocketmq_topic_creation(const struct rocketmq_serve
 void rocketmq_directory_open(struct rocketmq_server *server);
 void rocketmq_directory_close(struct rocketmq_server *server);
 void rocketmq_directory_destroy(struct rocketmq_server *server);
-// The client's next request must see its change, and the cache's watch may be slower.
+// Drops the topic from the cache: the client's next request must see its change, and the cache's
+// watch may be slower.
 void rocketmq_directory_forget(struct rocketmq_server *server, const char *space,
                                struct rt_bytes given);
 // Whether lookups of the topic are under way on this loop.

@@ -98,7 +98,8 @@ void rocketmq_route_get(struct rocketmq_request *request) {
     if (asks_for(self, ROCKETMQ_TEMPLATE_TOPIC)) return defaults_read(self);
     struct broker_access access =
         rocketmq_topic_access(request, &self->name, RT_BYTES(NULL, 0), BROKER_OP_DESCRIBE);
-    // Java 5 keeps asking for %RETRY%GROUP_TOPIC by itself, which reads like another group's.
+    // A denial is quiet here: Java 5 keeps asking for %RETRY%GROUP_TOPIC by itself, which looks
+    // like another group's retry topic.
     access.is_quiet = rocketmq_topic_holds_retries(given) && memchr(given.data, '_', given.size);
     rocketmq_request_permit(request, access, on_permitted);
 }

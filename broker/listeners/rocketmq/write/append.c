@@ -29,7 +29,7 @@ struct rocketmq_line {
     bool is_staging;
     struct broker_writer *writer;  // NULL: there is none now
     struct broker_writer_owner owner;
-    // Appends, oldest first. The topic has refused the shared entries of the returned ones.
+    // Appends, oldest first. `returned` has those whose shared entry the topic has refused.
     struct rt_list sent, returned, waiting;
     unsigned entries, idle_ticks;
     uint64_t stored_ns;  // of the last receipt
@@ -77,7 +77,8 @@ static enum broker_reason reason_of(enum broker_handle_status status) {
     }
 }
 
-// Ends all appends of a list that is not the line's, since a callback may add to those.
+// Ends all appends of a list. It must not be one of the line's lists, since a callback may add to
+// those.
 static void appends_end(struct rt_list *appends, enum broker_handle_status status, const char *why,
                         int64_t offset) {
     const struct broker_refusal refusal = {reason_of(status), why};
@@ -99,7 +100,8 @@ static void entry_move(struct rocketmq_append *first, struct rt_list *to) {
     }
 }
 
-// A policy may limit the size of entries so that only single messages fit.
+// The appends of a refused shared entry are returned, since a policy may limit the size of entries
+// so that only single messages fit.
 static void on_written(struct broker_write *write, const struct broker_write_result *written) {
     struct rocketmq_append *first = rt_container_of(write, struct rocketmq_append, write);
     struct rocketmq_line *line = first->line;
@@ -134,7 +136,7 @@ static size_t message_bytes(const struct broker_message *message) {
     return bytes;
 }
 
-// Returns how many of the waiting appends form the next entry. 0: it may still grow.
+// Returns how many of the waiting appends form the next entry, or 0 if that entry may still grow.
 static size_t sharers_count(const struct rocketmq_line *line) {
     size_t count = 0, bytes = 0;
     rt_list_each (node, &line->waiting) {
@@ -203,7 +205,7 @@ static struct rocketmq_append *oldest_of(const struct rocketmq_line *line) {
     return NULL;
 }
 
-// An idle writer does not follow its topic, which it would load again.
+// Closes an idle writer: following its topic would load the topic again.
 static void on_interrupted(struct broker_writer_owner *owner, const char *why) {
     struct rocketmq_line *line = line_of(owner);
     if (line->failure) return;

@@ -13,25 +13,25 @@
 // illegal body, or NULL.
 const char *rocketmq_body_expand(struct rocketmq_server *server,
                                  struct proto_rocketmq_message *message, struct rt_arena *arena);
-// Gives the stored form (../core/names.h) of a client's message, from its body, properties, flag,
+// Makes the stored form (../core/names.h) of a client's message, from its body, properties, flag,
 // system flags, retries, born time and born host. It borrows from `message` and `arena`, and has
-// room for `more_properties`. Returns a static reason for an illegal message, or NULL.
+// space for `more_properties`. Returns a static reason for an illegal message, or NULL.
 const char *rocketmq_message_convert(struct rocketmq_server *server,
                                      const struct proto_rocketmq_message *message,
                                      size_t more_properties, struct rt_arena *arena,
                                      struct broker_message *stored);
 
-// Uses the room that was asked for. Name and value are borrowed.
+// Adds one of the `more_properties` that were reserved. Name and value are borrowed.
 void rocketmq_message_add(struct broker_message *stored, const char *name, struct rt_bytes value);
 
 // Owned by the caller, and borrowed with its messages until `done`.
 struct rocketmq_append {
     // Runs once, after the call, and at the latest when the topic has stored nothing for 20
-    // seconds. `refusal` NULL: a quorum has stored the messages, and `offset` is that of the first;
-    // -1: it is not known. After a refusal they may be stored nevertheless.
+    // seconds. If `refusal` is NULL, a quorum has stored the messages, and `offset` is that of the
+    // first, or -1 if unknown. After a refusal they may be stored nevertheless.
     void (*done)(struct rocketmq_append *append, const struct broker_refusal *refusal,
                  int64_t offset);
-    // It has its own writer, since a full staging topic holds back that of messages.
+    // A verdict has its own writer, since a full staging topic holds back the writer of messages.
     bool is_verdict;
 
     struct rt_list link;  // private from here

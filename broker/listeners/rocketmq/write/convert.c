@@ -80,7 +80,7 @@ static struct rt_bytes base64_of(struct rt_bytes bytes, struct rt_arena *arena) 
 
 static void property_add(struct broker_message *stored, struct rt_bytes name,
                          struct rt_bytes value) {
-    // The array is the conversion's own.
+    // The cast is safe, since the conversion has allocated the array.
     struct proto_pulsar_property *all = (void *)(uintptr_t)stored->properties;
     all[stored->properties_count++] = (struct proto_pulsar_property){name, value};
 }

@@ -8,7 +8,7 @@
 
 enum { MINUTE_S = 60, TIMER_MAX_MS = 3 * 24 * 3600 * 1000 };
 
-// A level above the highest counts as that.
+// A level above the highest counts as the highest.
 static uint64_t level_ms(int64_t level) {
     static const uint8_t seconds[] = {1, 5, 10, 30};
     static const uint8_t minutes[ROCKETMQ_LEVEL_MAX - sizeof(seconds)] = {

@@ -9,8 +9,8 @@
 
 enum { ROCKETMQ_LEVEL_MAX = 18 };
 
-// Reads DELAY and the properties of timers. `due_ms` 0: the message has no delay, or is due.
-// Returns a static reason for an illegal value, or NULL.
+// Reads DELAY and the properties of timers. Sets `*due_ms` to 0 if the message has no delay, or is
+// due. Returns a static reason for an illegal value, or NULL.
 const char *rocketmq_delay_of(struct rt_bytes properties, uint64_t now_ms, uint64_t *due_ms);
 
 // As rocketmq_append_start(), for a queue. Unless `due_ms` is 0 there is one message, which is

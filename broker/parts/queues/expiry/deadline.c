@@ -4,7 +4,7 @@
 #include "broker/parts/queues/shared/queue_values.h"
 #include "broker/topic/messages.h"
 
-// What the properties of one message say. EXPIRY_NEVER: nothing.
+// The expiry terms in the properties of one message. EXPIRY_NEVER means that a term is not set.
 struct terms {
     uint64_t ttl_ms, expires_ms, jms_ms, batch_ms;
     bool is_dead_letter;
@@ -42,10 +42,10 @@ static struct terms terms_of(struct broker_properties properties) {
     return terms;
 }
 
-// A delayed message begins to live at its delivery time.
+// Returns the deadline for a time to live. For a delayed message it counts from the delivery time.
 static uint64_t counted_from(const struct broker_entry_facts *facts, uint64_t stored_ms,
                              uint64_t ttl_ms) {
-    // The largest number that a property may have is far enough.
+    // Deadlines are capped at the largest number that a property may hold.
     const uint64_t latest_ms = UINT64_C(999999999999999999);
     uint64_t start_ms = stored_ms;
     if (ttl_ms == EXPIRY_NEVER) return EXPIRY_NEVER;
@@ -56,7 +56,8 @@ static uint64_t counted_from(const struct broker_entry_facts *facts, uint64_t st
 
 static uint64_t message_deadline(const struct broker_entry_facts *facts,
                                  const struct terms *terms) {
-    // The broker's time of a copy is that of its arrival.
+    // For a replicated message the producer's time counts, since the broker's time is that of its
+    // arrival.
     const uint64_t start_ms = facts->is_replicated ? facts->producer_ms : facts->publish_ms;
     uint64_t own_ms = terms->expires_ms != EXPIRY_NEVER
                           ? terms->expires_ms
@@ -93,8 +94,8 @@ struct expiry_stamp expiry_stamp_of(const struct broker_entry_facts *facts, uint
     if (!facts->is_batch) ttl_ms = earlier(ttl_ms, terms.ttl_ms);
     struct expiry_stamp stamp = {.deadline_ms = counted_from(facts, now_ms, ttl_ms),
                                  .wrong = facts->is_batch ? NULL : terms.wrong};
-    // The first cluster has stored the message in a whole batch, or has no expiry. Its time to live
-    // does not begin again here.
+    // The origin cluster set no deadline: it stored the message in a whole batch, or has no expiry.
+    // The time to live does not restart here.
     if (facts->is_replicated && !facts->is_batch && terms.expires_ms == EXPIRY_NEVER)
         stamp.deadline_ms =
             earlier(stamp.deadline_ms, counted_from(facts, facts->publish_ms, terms.ttl_ms));

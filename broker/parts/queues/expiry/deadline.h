@@ -21,7 +21,8 @@ struct expiry_stamp {
     bool is_mortal;     // it has a deadline, as far as its outer metadata say
     const char *wrong;  // the name of a property with a wrong value; NULL: none
 };
-// `ceiling_ms`: the longest time to live that the topic permits; 0: any. A dead letter has none.
+// Decides which deadline to stamp on a new entry. `ceiling_ms` is the longest time to live that the
+// topic permits, or 0 for any. Dead letters have no ceiling.
 struct expiry_stamp expiry_stamp_of(const struct broker_entry_facts *facts, uint64_t now_ms,
                                     uint64_t ceiling_ms);
 

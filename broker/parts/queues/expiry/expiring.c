@@ -6,14 +6,15 @@
 #include "broker/topic/events.h"
 
 enum {
-    // Live entries that the sweeper passes: before, and after the first deadline was seen.
+    // How many live entries the sweeper looks past: NEAR until a first deadline was seen, then FAR.
     NEAR = 16,
     FAR = 10000,
     SLEEP_MIN_MS = 250,    // alarms that are due close to each other share one read
     SLEEP_MAX_MS = 60000,  // the wall clock may be changed
     HELD_MS = 5000,        // until the next look at an entry that a transaction holds
-    // The cluster where an entry was published makes its dead letter. The others wait so long for
-    // its acknowledgement, whatever their clocks say, and make the letter if that cluster is lost.
+    // The cluster where an entry was published makes its dead letter. The others wait this long for
+    // its acknowledgement, whatever their clocks say, and make the dead letter if that cluster is
+    // lost.
     ORIGIN_FIRST_MS = 120000
 };
 
@@ -27,8 +28,9 @@ static uint64_t now_ms_of(const struct expiring *self) {
 
 // JUDGING
 
-// Whether an earlier row holds the entry: an open transaction has acknowledged it. Or it has used
-// up its retries, and waits as a dead letter; only Exclusive and Failover consumers would get that.
+// Returns whether an earlier feature withholds the entry, because an open transaction has
+// acknowledged it. Also true if the entry has used up its retries and waits as a dead letter,
+// unless there are Exclusive or Failover consumers, which would still get it.
 static bool is_held(const struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_part *part = subscription->topic->parts;
     if ((!subscription->consumer_count || broker_subscription_is_shared(subscription)) &&
@@ -58,7 +60,8 @@ static bool entry_expire(struct expiring *self, uint64_t ordinal) {
     return false;
 }
 
-// Dead letters are moved in the order of their ordinals if they are added in one turn.
+// Expires the other live chunks of a message. Dead letters that are added in one turn are moved in
+// the order of their ordinals.
 static void other_chunks_expire(struct expiring *self, struct expiry_chunked *message,
                                 uint64_t own) {
     struct broker_subscription *subscription = self->subscription;
@@ -71,7 +74,7 @@ static void other_chunks_expire(struct expiring *self, struct expiry_chunked *me
     }
 }
 
-// `is_sent`: the entry is about to be sent, unless it is expired.
+// Returns whether the entry is expired. `is_sent` means that it is about to be sent otherwise.
 static bool is_expired(struct expiring *self, uint64_t ordinal,
                        const struct broker_entry_facts *facts, uint64_t deadline_ms, bool is_sent) {
     bool is_late = deadline_ms <= now_ms_of(self);
@@ -84,7 +87,8 @@ static bool is_expired(struct expiring *self, uint64_t ordinal,
     bool knows_earlier = self->makes_letters && expiry_chunks_pass(&self->chunks, acks, ordinal);
     if (!message) return is_late;
     message->has_first |= !chunk.index;
-    // An earlier owner may have made the first chunk a dead letter, which needs the others.
+    // An earlier owner of the topic may have made the first chunk a dead letter, so the other
+    // chunks must follow.
     is_late |= knows_earlier && !message->has_first;
     if (is_late && (!chunk.index || message->fate == EXPIRY_UNDECIDED))
         message->fate = EXPIRY_EXPIRED;
@@ -97,7 +101,8 @@ static bool is_expired(struct expiring *self, uint64_t ordinal,
     return message->fate == EXPIRY_EXPIRED;
 }
 
-// A consumer that acknowledges cumulatively would take a dead letter away before it is stored.
+// Returns whether the entry comes after a dead letter that is not stored yet, which a cumulative
+// acknowledgement would remove.
 static bool follows_letter(const struct expiring *self, uint64_t ordinal) {
     if (!self->letters || broker_subscription_is_shared(self->subscription)) return false;
     uint64_t first = queue_dead_letters_first(self->letters);
@@ -116,7 +121,8 @@ enum broker_dispatch_decision expiring_see(struct expiring *self, const struct m
     return entry_expire(self, ordinal) ? BROKER_DISPATCH_SKIP : BROKER_DISPATCH_SEND;
 }
 
-// An earlier owner may have made the first chunk a dead letter, which needs the others.
+// Returns whether the chunk is needed for a dead letter. If the first chunk was not seen, the
+// others expire, because an earlier owner of the topic may have made it a dead letter.
 bool expiring_keeps_chunk(struct broker_subscription *subscription,
                           const struct broker_chunk_key *key, uint64_t ordinal) {
     struct expiring *self = expiring_of(subscription);
@@ -233,7 +239,8 @@ struct expiring *expiring_new(struct broker_subscription *subscription) {
     return self;
 }
 
-// Dead letters that are on their way go on when expiry is switched off: dispatch has passed them.
+// Dead letters in flight are still moved when expiry is switched off, because dispatch has passed
+// them.
 void expiring_configure(struct expiring *self, bool is_on) {
     struct broker_subscription *subscription = self->subscription;
     self->makes_letters = expiry_fate_is_dead_letter(

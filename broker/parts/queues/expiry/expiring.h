@@ -31,18 +31,19 @@ struct expiring *expiring_of(const struct broker_subscription *subscription);  /
 struct expiring *expiring_new(struct broker_subscription *subscription);
 void expiring_free(struct expiring *self);  // NULL: does nothing
 
-// For durable subscriptions. Follows the settings; `is_on`: messages of the topic expire.
+// Applies the settings to a durable subscription. `is_on` means that messages of the topic expire.
 void expiring_configure(struct expiring *self, bool is_on);
-// The topic has messages with a deadline, so it pays to look far behind the first live one.
+// Makes the sweeper look far past the first live message. Called when the topic has messages with a
+// deadline.
 void expiring_look_far(struct expiring *self);
 void expiring_restart(struct expiring *self);  // the subscription was reset
 
-// Judges an entry that is about to be sent. One that becomes a dead letter is let pass, and has to
-// be held (`is_entry_withheld` in part.h).
+// Decides about an entry that is about to be sent. An entry that becomes a dead letter passes here,
+// and has to be withheld (`is_entry_withheld` in part.h).
 enum broker_dispatch_decision expiring_see(struct expiring *self, const struct managed_entry *entry,
                                            const struct broker_entry_facts *facts,
                                            uint64_t deadline_ms);
-// `is_chunk_needed` of the row.
+// Implements the feature's hook `is_chunk_needed`.
 bool expiring_keeps_chunk(struct broker_subscription *subscription,
                           const struct broker_chunk_key *key, uint64_t ordinal);
 

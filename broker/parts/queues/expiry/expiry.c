@@ -1,4 +1,5 @@
-// The row: which topics and subscriptions it applies to, and the deadlines of new entries.
+// The expiry feature: which topics and subscriptions it applies to, and the deadlines of new
+// entries.
 #include "broker/parts/queues/expiry/expiry.h"
 
 #include <inttypes.h>
@@ -36,9 +37,9 @@ uint64_t broker_expiry_deadline(const struct broker_topic *topic,
 
 // SETTINGS
 
-// Only administrators can switch expiry on, since it concerns all subscriptions. A half message
-// begins to live when it reaches its topic, and not on its staging topic, whose name begins with
-// __.
+// Returns whether expiry applies to the topic. Only administrators can switch it on, since it
+// concerns all subscriptions. Staging topics (names that begin with __) are excluded: a half
+// message's time to live starts when it reaches its target.
 static bool is_wanted(const struct broker_topic *topic) {
     if (!broker_queue_flag(topic, NULL, BROKER_QUEUE_MODE) &&
         !broker_queue_text(topic, NULL, BROKER_QUEUE_TTL).size &&
@@ -48,7 +49,8 @@ static bool is_wanted(const struct broker_topic *topic) {
            !rt_bytes_starts_with(topic->name.local, RT_BYTES_LITERAL("__"));
 }
 
-// Replicators copy expired entries, and for compaction they still replace older values.
+// Configures expiry for a subscription, except internal ones: replicators copy expired entries, and
+// in a compaction expired entries still replace older values.
 static void subscription_configure(const struct expiry *self,
                                    struct broker_subscription *subscription) {
     struct expiring *expiring = expiring_of(subscription);
@@ -102,7 +104,8 @@ static void wrong_note(struct expiry *self, const struct broker_publish *publish
         self->part.topic->full, (int)producer.size, (const char *)producer.data, property);
 }
 
-// An earlier row may have changed the entry since its facts were read.
+// Returns the entry with the stamp's property set. Parses the entry again, because an earlier
+// feature may have changed it since its facts were read.
 static void entry_stamp(struct rt_loop *loop, struct broker_append *append,
                         const struct expiry_stamp *stamp) {
     struct proto_pulsar_entry parts;
@@ -156,7 +159,7 @@ static enum broker_dispatch_decision filter_entry(struct broker_subscription *su
     uint64_t deadline_ms = self->is_on ? expiry_deadline(facts) : EXPIRY_NEVER;
     if (expiring) return expiring_see(expiring, entry, facts, deadline_ms);
     if (deadline_ms == EXPIRY_NEVER) return BROKER_DISPATCH_SEND;
-    // A reader has a consumer. A fetch has none, and no subscription that could keep a note.
+    // A reader has a consumer. A fetch has none, and no subscription that could keep feature state.
     if (subscription->consumer_count)
         return expiring_see(expiring_new(subscription), entry, facts, deadline_ms);
     bool is_late = deadline_ms <= broker_stats_now_ms(subscription->topic->topics);

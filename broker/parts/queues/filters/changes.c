@@ -12,7 +12,7 @@ struct filter_storing {
     struct filter_subscription *owner;  // NULL: it no longer waits
 };
 
-// THE NUMBERS OF THE CURSOR
+// THE NUMBERS OF THE CURSOR: the filter state that is stored with the cursor
 
 struct record {
     int64_t checksum;  // 0: no filter
@@ -20,7 +20,7 @@ struct record {
     bool was_divided;
 };
 
-// Returns NUMBERS for a number of another feature.
+// Returns the index of `name` in `names`, or NUMBERS if the name belongs to another feature.
 static size_t index_of(struct rt_bytes name) {
     size_t index = 0;
     while (index < NUMBERS && !rt_bytes_equal(name, rt_bytes_of(names[index]))) index++;
@@ -72,7 +72,7 @@ void filter_change_abandon(struct filter_subscription *self) {
     self->storing = NULL;
 }
 
-// After an error the cursor is lost or deleted, and its subscription is closed.
+// An error needs no handling: the cursor is then lost or deleted, and its subscription is closed.
 static void on_stored(struct managed_op *op, rt_err err) {
     struct filter_storing *storing = rt_container_of(op, struct filter_storing, op);
     struct broker_topic *topic = storing->topic;

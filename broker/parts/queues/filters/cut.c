@@ -17,7 +17,8 @@ static void remaining_write(const struct broker_entry_messages *batch, const uin
     }
 }
 
-// Adds to `fields`, which has the other new fields of the metadata.
+// Encodes the new batch into `out`. Appends to `fields`, which already has the other new metadata
+// fields.
 static rt_err batch_encode(const struct broker_entry_messages *batch, struct rt_bytes plain,
                            uint32_t count, struct rt_buf *fields, struct rt_buf *out) {
     struct rt_buf compressed = {0};

@@ -7,14 +7,17 @@
 #include "broker/topic/messages.h"
 
 // Replaces the contents of `out` by an entry with the messages of the mask `layout`, which has at
-// least one. A large one is compressed as the batch was. RT_EPROTO: the metadata cannot be decoded.
+// least one. A large entry is compressed as the batch was. Fails with RT_EPROTO if the metadata
+// cannot be decoded.
 rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *layout,
                   struct rt_buf *out);
-// The same, but the messages of `shown` keep their indexes. Empty fillers, marked as removed by a
-// compaction, stand in all other places of a batch of filter_padded_count messages.
+// Like filter_cut, but the messages of `shown` keep their indexes. The batch has
+// filter_padded_count messages; all other places hold empty fillers, marked as removed by a
+// compaction.
 rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *shown,
                   struct rt_buf *out);
-// One more than `count` if possible. The bit of that filler tells an `ack_set` from a cut batch's.
+// Returns the size of a padded batch: `count` + 1 if possible. The extra filler's bit distinguishes
+// its `ack_set` from that of a cut batch.
 uint32_t filter_padded_count(uint32_t count);
 
 #endif

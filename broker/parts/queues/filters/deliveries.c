@@ -2,8 +2,8 @@
 
 #include "broker/parts/queues/filters/filters.h"
 
-// Consumers of Exclusive and Failover have no limit of unacknowledged entries, and a reader may
-// never acknowledge. Only so many of their batches are remembered.
+// At most REMEMBERED_MAX batches are remembered for Exclusive and Failover consumers, since they
+// have no limit of unacknowledged entries, and a reader may never acknowledge.
 enum { REMEMBERED_MAX = 100000, PURGE_MIN = 64 };
 
 enum form { FORM_STORED, FORM_CUT, FORM_PADDED };
@@ -82,8 +82,9 @@ static struct filter_delivery *delivery_add(struct filter_subscription *self,
 
 // DOUBTS
 
-// A doubt lasts until the batch is acknowledged, since an id may come at any time. A crash or a
-// seek may have undone the acknowledgements by which a forgotten delivery was narrowed.
+// Returns which other layouts of the batch a client may have received. This doubt lasts until the
+// batch is acknowledged, since an id may come at any time. A crash or a seek may have undone the
+// acknowledgements that narrowed a forgotten delivery.
 static enum filter_doubt doubt_of(const struct filter_subscription *self,
                                   const struct filter_group *group, const struct filter_view *view,
                                   uint64_t ordinal, bool is_unsteady) {
@@ -102,9 +103,10 @@ static enum filter_doubt doubt_of(const struct filter_subscription *self,
     return may_differ ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE;
 }
 
-// A batch in doubt hides acknowledged messages only in padded form, and only from a consumer whose
-// partial acknowledgements are known to count. A reader that reconnects skips messages by their
-// index, so its batches never change their form.
+// Chooses whether to send the batch as stored, cut or padded. A batch in doubt hides acknowledged
+// messages only in padded form, and only from a consumer whose partial acknowledgements are known
+// to count. A reader's batches never change form, because on reconnecting it skips messages by
+// index.
 static enum form form_choose(const struct filter_subscription *self,
                              const struct filter_member *member, const struct filter_view *view,
                              uint64_t ordinal, enum filter_doubt doubt) {
@@ -118,7 +120,8 @@ static enum form form_choose(const struct filter_subscription *self,
     return doubt && (hides || (old && old->pads_next)) ? FORM_PADDED : usual;
 }
 
-// The consumer needs padded batches: from now on, and for those that it has if they come again.
+// Switches the consumer to padded batches, including redeliveries of the batches that it already
+// has.
 static void padding_begin(struct filter_subscription *self, struct filter_member *member,
                           enum filter_doubt doubt) {
     if (!doubt || doubt >= member->pads_from) return;
@@ -133,9 +136,9 @@ static void padding_begin(struct filter_subscription *self, struct filter_member
 
 // CUTTING
 
-// Whether acknowledged messages are cut away, too. Clients with default settings need that for a
-// batch of which another consumer has had a part. It requires a filter on the consumer or on the
-// subscription: only then does the next owner of the topic know that ids may need mapping.
+// Returns whether acknowledged messages are cut away, too. Clients with default settings need that
+// for a batch of which another consumer has had a part. It requires a filter on the consumer or on
+// the subscription: only then does the next owner of the topic know that ids may need mapping.
 static bool narrows(const struct filter_subscription *self, const struct filter_group *group) {
     return self->divides && broker_subscription_is_shared(self->subscription) &&
            (group->number || self->own.identity.size);
@@ -161,7 +164,8 @@ static bool layout_choose(struct filter_subscription *self, struct filter_group 
     return filter_mask_size(view->layout, view->count) != size;
 }
 
-// An `ack_set` has no bits for the last filler, which means that it is hidden.
+// Gives a padded batch an `ack_set` that hides its fillers. The last filler has no bit, which also
+// hides it.
 static void fillers_hide(struct filter_subscription *self, const struct filter_view *view,
                          struct broker_delivery *delivery) {
     filter_mask_and(view->other, view->ready, view->layout, view->count);
@@ -205,7 +209,7 @@ const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *sel
     enum form form =
         delivery->facts->is_chunk ? FORM_STORED : form_choose(self, member, &view, ordinal, doubt);
     uint32_t rest = 0;
-    // Most clients never name the whole of a batch that came with an `ack_set`.
+    // Most clients never acknowledge the whole entry if the batch came with an `ack_set`.
     if (doubt && form != FORM_PADDED && self->subscription->cursor) delivery->batch = NULL;
     if (form != FORM_STORED && filter_view_cut(self->topic, &view, form == FORM_PADDED, delivery)) {
         (form == FORM_PADDED ? fillers_hide : ack_set_project)(self, &view, delivery);
@@ -236,8 +240,9 @@ static bool is_partial(const struct broker_entry_id *id) {
     return false;
 }
 
-// For an id without a remembered delivery to the consumer's group. It may name a single message, or
-// all of a cut batch whose other messages have to stay.
+// Returns whether an id may acknowledge the whole entry although no delivery to the consumer's
+// group is remembered. The id may name a single message, or all of a cut batch whose other messages
+// have to stay.
 static bool may_remove_entry(const struct filter_subscription *self,
                              const struct broker_consumer *consumer, uint64_t ordinal) {
     if (!filter_member_of(consumer)->group->number || !filter_keeps_rest(self)) return true;
@@ -252,7 +257,8 @@ static size_t least_count(const uint64_t *words, size_t count) {
     return count ? 64 * count - (size_t)__builtin_clzll(words[count - 1]) : 0;
 }
 
-// Every cut batch is smaller than the stored one, so the size is a proof for any delivery.
+// Returns whether the id uses the indexes of the stored batch. Every cut batch is smaller than the
+// stored one, so the size proves this for any delivery.
 static bool has_stored_indexes(const struct filter_member *member,
                                const struct filter_delivery *delivery,
                                const struct broker_entry_id *id) {
@@ -261,7 +267,8 @@ static bool has_stored_indexes(const struct filter_member *member,
            member->pads_from == FILTER_DOUBT_NONE;
 }
 
-// For any other id. One for a whole batch names no indexes, so only its size can speak against it.
+// Decides whether an id without the stored indexes can be mapped. An id for a whole batch names no
+// indexes, so only a wrong size can rule it out.
 static enum broker_filters_mapping cut_id_judge(const struct filter_delivery *delivery,
                                                 const struct broker_entry_id *id) {
     bool is_padded = delivery->form == FORM_PADDED;
@@ -281,8 +288,9 @@ static bool meets_layout(const struct filter_delivery *delivery, const struct br
     return false;
 }
 
-// Messages outside the layout stay unacknowledged in the mapped id, or two transactions would
-// conflict about them. Unless they are kept, they are acknowledged here.
+// Maps the id to the indexes of the stored batch. Messages outside the layout stay unacknowledged
+// in the mapped id, or two transactions would conflict about them. Unless they are kept, they are
+// acknowledged here.
 static void id_spread(struct filter_subscription *self, struct filter_delivery *delivery,
                       struct broker_entry_id *id, bool is_stored, struct rt_arena *arena) {
     uint32_t count = delivery->count;
@@ -309,8 +317,8 @@ static void offer_again(struct broker_subscription *subscription, uint64_t ordin
     broker_subscription_wake(subscription);
 }
 
-// Go never names the whole of a padded batch, which would stay at the consumer after an
-// acknowledgement that is ignored.
+// Offers a padded batch again after an acknowledgement was ignored. The Go client never
+// acknowledges such a batch as a whole, so it would stay at the consumer.
 static void padded_repeat(const struct broker_consumer *consumer,
                           const struct filter_delivery *delivery) {
     const struct broker_pending *pending =
@@ -320,8 +328,9 @@ static void padded_repeat(const struct broker_consumer *consumer,
         offer_again(consumer->subscription, delivery->ordinal);
 }
 
-// Outside transactions, Go adds up the indexes of all deliveries of a batch in one `ack_set`, and
-// sends no size. In doubt no bit of such a set is proof, even if all are cleared.
+// Returns whether the `ack_set` may combine several deliveries of a batch. Outside transactions,
+// the Go client merges their indexes and sends no size. For a batch in doubt such a set proves
+// nothing, even if all bits are cleared.
 static bool may_be_summed(const struct filter_member *member,
                           const struct filter_delivery *delivery,
                           const struct broker_entry_id *id) {
@@ -376,7 +385,7 @@ enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consu
     return id_map(filter_member_of(consumer), delivery, id, is_in_txn, arena);
 }
 
-// An entry that is not pending is on its way back already.
+// An entry that is not pending is already being redelivered.
 void broker_filters_acked(struct broker_subscription *subscription,
                           struct proto_ml_position position) {
     struct filter_subscription *self = filter_subscription_of(subscription);
@@ -404,8 +413,8 @@ void filter_deliveries_rewind(struct filter_subscription *self) {
     if (self->divides) self->forgotten_last = broker_subscription_sent_bound(self->subscription);
 }
 
-// Where batches are divided, the id does not say which messages its batch had. Then the whole batch
-// is delivered again.
+// If the subscription divides batches, the id does not say which messages its batch had, so the
+// whole batch is delivered again.
 void broker_filters_seek(struct broker_subscription *subscription,
                          const struct broker_entry_id *id) {
     struct filter_subscription *self = filter_subscription_of(subscription);

@@ -27,7 +27,7 @@ struct filter_expression;
 // column. It never quotes the text, because Go's client searches error texts for names of errors.
 rt_err filter_expression_parse(enum filter_dialect dialect, struct rt_bytes text,
                                struct filter_expression **expression, struct rt_why *why);
-// The same checks, for the table of settings.
+// The checks of filter_expression_parse, for the table of settings.
 rt_err filter_tags_check(struct rt_bytes text, struct rt_why *why);
 rt_err filter_sql_check(struct rt_bytes text, struct rt_why *why);
 rt_err filter_jms_check(struct rt_bytes text, struct rt_why *why);

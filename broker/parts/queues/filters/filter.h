@@ -14,7 +14,7 @@ enum filter_unmatched {
     FILTER_UNMATCHED_WRONG
 };
 
-// It borrows the values of the properties. A zeroed struct asks for nothing.
+// The filter that properties ask for. Borrows their values. A zeroed struct asks for nothing.
 struct filter_request {
     struct rt_bytes texts[FILTER_DIALECTS];
     struct rt_bytes connection;  // JMS noLocal: messages of this connection are left out
@@ -36,7 +36,8 @@ struct filter {
     struct filter_expression *expressions[FILTER_DIALECTS];
     struct rt_buf connection;
 };
-// RT_EINVAL: `why` names the property and the column; the filter stays empty.
+// Fails with RT_EINVAL if a text is invalid. Then `why` names the property and the column, and the
+// filter stays empty.
 rt_err filter_init(struct filter *self, const struct filter_request *request, struct rt_why *why);
 void filter_fini(struct filter *self);  // leaves it empty
 

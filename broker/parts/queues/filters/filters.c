@@ -1,4 +1,4 @@
-// The row `filters`: the state of subscriptions with filters, and its hooks.
+// The feature `filters`: the state of subscriptions with filters, and its hooks.
 #include "broker/parts/queues/filters/filters.h"
 
 #include "broker/names/internal_clients.h"
@@ -99,8 +99,8 @@ static bool has_filter(const struct broker_subscription *subscription, struct rt
                           rt_buf_bytes(&filter_subscription_of(subscription)->own.identity));
 }
 
-// Consumers are disconnected, so that they drop what they have prefetched. A stored filter may be
-// wrong if another program has written it.
+// Replaces the subscription's filter. Disconnects the consumers, so that they drop what they have
+// prefetched. A stored filter may be invalid if another program has written it.
 static void filter_change(struct broker_subscription *subscription,
                           const struct filter_request *request, struct rt_bytes identity) {
     struct filter_subscription *self = filter_subscription_of(subscription);
@@ -254,7 +254,8 @@ static bool is_dispatch_paused(const struct broker_part *part,
     return subscription->is_filtered && filter_subscription_of(subscription)->storing;
 }
 
-// Rejected entries go here already, so that they need no permits and later rows never see them.
+// Skips entries that the subscription's filter rejects. Doing so here means that they need no
+// permits and later features never see them.
 static enum broker_dispatch_decision filter_entry(struct broker_subscription *subscription,
                                                   const struct managed_entry *entry,
                                                   const struct broker_entry_facts *facts) {

@@ -9,7 +9,8 @@
 // SUBSCRIBING
 
 bool broker_filters_are_named(const struct proto_pulsar_property *pairs, size_t count);
-// Checks the filter in the properties of a consumer. RT_EINVAL: `why` does not quote the filter.
+// Checks the filter in the properties of a consumer. Fails with RT_EINVAL if it is invalid; `why`
+// does not quote the filter.
 rt_err broker_filters_check_consumer(const struct proto_pulsar_property *pairs, size_t count,
                                      enum broker_subscription_type type, struct rt_why *why);
 // `pairs` are the checked subscription properties that a new consumer names. Returns false if they
@@ -29,13 +30,13 @@ enum broker_filters_mapping {
     // The id stems from a delivery that is not known any more. The messages are delivered again.
     BROKER_FILTERS_UNKNOWN
 };
-// Changes an id that the consumer acknowledges, with words from `arena`. The caller has to apply it
-// in this turn if it is mapped, and must not use it otherwise.
+// Maps an id that the consumer acknowledges, allocating its `ack_set` from `arena`. The caller has
+// to apply the id in this turn if it is mapped, and must not use it otherwise.
 enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consumer,
                                                    struct broker_entry_id *id, bool is_in_txn,
                                                    struct rt_arena *arena);
-// A mapped acknowledgement was applied, or is held by its transaction. If the consumer is done with
-// its part of a batch, the rest is offered to all consumers.
+// Called when a mapped acknowledgement was applied, or is held by its transaction. If the consumer
+// is done with its part of a batch, the rest is offered to all consumers.
 void broker_filters_acked(struct broker_subscription *subscription,
                           struct proto_ml_position position);
 // A consumer seeks. The caller resets the subscription to the whole entry, and then calls this. The
@@ -45,8 +46,8 @@ void broker_filters_seek(struct broker_subscription *subscription,
 
 // QUESTIONS ABOUT AN ENTRY. They change nothing, and are allowed for any subscription.
 
-// Messages by their fate: a connected consumer accepts them, or there is no consumer; the
-// subscription's filter rejects them; no connected consumer accepts them.
+// Message counts. Accepted: a connected consumer accepts them, or there is no consumer. Rejected:
+// the subscription's filter rejects them. Unmatched: no connected consumer accepts them.
 struct broker_filters_tally {
     uint32_t accepted, rejected, unmatched;
 };

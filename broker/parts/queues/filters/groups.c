@@ -60,8 +60,9 @@ static bool client_is(const struct broker_consumer *consumer, const char *prefix
     return client && rt_bytes_starts_with(rt_bytes_of(client), rt_bytes_of(prefix));
 }
 
-// Our own client acknowledges fillers by itself, so it can always finish a padded batch. It also
-// adds up the acknowledgements of deliveries that have one size, so it needs that form in doubt.
+// Returns the level of doubt from which the consumer gets padded batches. Geminga's client
+// acknowledges fillers by itself, so it can always finish one. It also merges the acknowledgements
+// of deliveries of equal size, so it needs padding when the layout is in doubt.
 static enum filter_doubt padding_threshold(const struct broker_consumer *consumer,
                                            const struct filter_request *request) {
     if (!consumer->subscription->cursor) return FILTER_DOUBT_NEVER;
@@ -82,7 +83,8 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
     member->consumer = consumer;
     member->group = group;
     member->pads_from = padding_threshold(consumer, &request);
-    // Apache's C++ client, which Python and Node.js use, has a set for each delivery.
+    // Apache's C++ client, which Python and Node.js use, keeps a separate `ack_set` for each
+    // delivery.
     member->may_sum = member->pads_from == FILTER_DOUBT_NEVER && !client_is(consumer, "Pulsar-CPP");
     member->keeps = divides && filter_request_unmatched(&request) != FILTER_UNMATCHED_DROP;
     rt_list_push_back(&group->members, &member->link);
@@ -173,7 +175,8 @@ static void kept_trim(struct filter_subscription *self) {
         (void)filter_kept_remove(self, ordinal);
 }
 
-// Returns the next kept entry that is to be offered to the group, and forgets that; 0: none.
+// Removes and returns the next kept entry that is to be offered to the group, or 0 if there is
+// none.
 static uint64_t offer_pop(const struct filter_subscription *self, struct filter_group *group) {
     uint64_t waiting = queue_waiting_first(&group->waiting, self->subscription);
     uint64_t unseen = group->unseen ? broker_ordinal_set_next(&self->kept, group->unseen) : 0;

@@ -33,8 +33,8 @@ static size_t character_end(struct rt_bytes text, size_t at) {
     return end;
 }
 
-// After a mismatch only the latest `%` takes one more character. An earlier one never has to,
-// because the latest can take the same characters.
+// After a mismatch only the latest `%` is extended by one character. An earlier `%` never needs
+// that, because the latest can match the same characters.
 bool filter_like_matches(struct filter_like like, struct rt_bytes text, int64_t *work) {
     size_t item = 0, at = 0;
     size_t retry_item = 0, retry_at = 0;  // behind the latest `%`; item 0: there was none

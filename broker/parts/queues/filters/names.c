@@ -8,7 +8,7 @@
 #include "runtime/hash.h"
 #include "runtime/text/base64.h"
 
-// Comparing a key with so many names is faster than hashing it.
+// Up to this many names, comparing a key with each is faster than hashing it.
 enum { FEW_NAMES = 8 };
 
 struct filter_property {
@@ -161,7 +161,7 @@ static struct filter_value integer_value(struct filter_names *self,
     return has(self, name->property) ? integer_parse(name->property->value, absent) : absent;
 }
 
-// The message has a number, but selectors see a text.
+// The message stores JMSDeliveryMode as a number, but selectors see a text.
 static struct filter_value mode_value(struct filter_names *self, const struct filter_name *name) {
     bool is_persistent = !has(self, name->property) || !is(name->property->value, "1");
     return filter_text(rt_bytes_of(is_persistent ? "PERSISTENT" : "NON_PERSISTENT"));

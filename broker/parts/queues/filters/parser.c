@@ -17,7 +17,7 @@ struct parser {
     size_t fault_offset;
 };
 
-// What is known of a value before there is a message. A name may have any type.
+// The types that a value may have, as known at parse time. A name may have any type.
 enum { CONDITION = 1, NUMBER = 2, TEXT = 4, ANY = 7 };
 
 // TOKENS
@@ -185,7 +185,7 @@ static struct filter_node *primary_parse(struct parser *self) {
     return literal_new(self, FILTER_UNKNOWN);
 }
 
-// A sign in front of a value is arithmetic that begins with 0.
+// Parses a value with an optional sign. `-x` becomes `0 - x`, and `+x` becomes `0 + x`.
 static struct filter_node *signed_parse(struct parser *self) {
     bool is_negative = skips(self, "-");
     if (!is_negative && !skips(self, "+")) return primary_parse(self);
@@ -224,7 +224,8 @@ static struct filter_node *sum_parse(struct parser *self) {
 
 // PREDICATES. `left` is their first operand, which begins at `offset`.
 
-// Skips the sign of a comparison and returns its orders. 0: the next token is no such sign.
+// Consumes a comparison operator and returns the orders for which it is true, or 0 if the next
+// token is none.
 static unsigned orders_parse(struct parser *self) {
     if (skips(self, "=")) return FILTER_EQUAL;
     if (skips(self, "<")) return FILTER_LESS;
@@ -287,7 +288,8 @@ static struct filter_node *like_parse(struct parser *self, struct filter_node *l
     return node;
 }
 
-// Returns NULL if no predicate follows that may have NOT in front of it.
+// Parses a predicate that may follow NOT, such as BETWEEN, IN or LIKE. Returns NULL if none
+// follows.
 static struct filter_node *negatable_parse(struct parser *self, struct filter_node *left,
                                            size_t offset) {
     if (skips(self, "BETWEEN")) return between_parse(self, left, offset);

@@ -41,8 +41,8 @@ enum interest {
     INTEREST
 };
 
-// A consumer without any filter would get the rest of a divided batch with an `ack_set`, and most
-// clients would never acknowledge that. So while there is one, it gets such batches whole.
+// Returns whether the batch stays whole for a consumer without any filter. That consumer would get
+// the rest of a divided batch with an `ack_set`, which most clients never acknowledge.
 static bool avoids_dividing(const struct filter_subscription *self,
                             const struct filter_view *view) {
     return view->count > 1 && !self->own.identity.size &&
@@ -60,8 +60,8 @@ static enum interest interest_of(struct filter_subscription *self, struct filter
     return filter_mask_common(mask, view->ready, view->count) ? INTEREST : LATENT_INTEREST;
 }
 
-// A new entry does not overtake entries that are kept for a group. Nor does an entry of a lower
-// priority, which may have been read for another group.
+// Returns whether the entry must wait behind the entries that are kept for the group. A new entry
+// must, and so must an entry of a lower priority, which may have been read for another group.
 static bool has_to_queue(const struct filter_subscription *self, const struct filter_group *group,
                          uint64_t ordinal) {
     if (!filter_group_is_behind(group)) return false;
@@ -85,8 +85,8 @@ static struct broker_consumer *recipient_find(struct filter_subscription *self,
     return first;
 }
 
-// The other messages of the batch may be held by transactions, and nothing reads it again after
-// their commit. So the messages that are to be dropped are acknowledged now.
+// Acknowledges the messages that are to be dropped. This cannot wait: transactions may hold the
+// other messages of the batch, and nothing reads it again after their commit.
 static void unwanted_drop(struct filter_subscription *self, const struct filter_view *view,
                           uint64_t ordinal) {
     filter_mask_copy(view->other, view->count, NULL, 0);
@@ -99,7 +99,7 @@ static void unwanted_drop(struct filter_subscription *self, const struct filter_
                                       filter_mask_words(view->count));
 }
 
-// With Key_Shared all consumers have the same filter. Its last consumer may have left while the
+// With Key_Shared all consumers have the same filter. The last consumer may have left while the
 // entry was read.
 enum broker_dispatch_decision filter_entry_accept(struct filter_subscription *self,
                                                   const struct broker_delivery *delivery,

@@ -1,4 +1,4 @@
-// What the files of the row share. Private to this folder.
+// What the files of the filters feature share. Private to this folder.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_FILTERS_STATE_H
 #define GEMINGA_BROKER_PARTS_QUEUES_FILTERS_STATE_H
 
@@ -20,7 +20,8 @@ struct filter_topic {
     uint64_t opaque_entries;
 };
 
-// Names an entry also when it is read again. A compaction may replace the bytes at a position.
+// Identifies an entry across reads. The position is not enough, since a compaction may replace the
+// bytes there.
 struct filter_entry_key {
     struct proto_ml_position position;
     uint64_t size, checksum;
@@ -73,8 +74,8 @@ struct filter_counts {
     uint64_t accepted, rejected, rescheduled;  // messages
 };
 
-// It lasts as long as the subscription is loaded, also when its filters are gone, because clients
-// may still acknowledge batches that were cut.
+// The filter state of a subscription. It lasts as long as the subscription is loaded, even without
+// filters, because clients may still acknowledge batches that were cut.
 struct filter_subscription {
     struct broker_note note;
     struct broker_subscription *subscription;
@@ -93,19 +94,20 @@ struct filter_subscription {
     struct filter_group *groups;  // uthash by identity
     uint64_t group_numbers;
     unsigned keepers;  // consumers that say `keep`
-    // It is Shared or Key_Shared and has had a consumer with a filter, so the messages of one batch
-    // may go to several consumers.
+    // The subscription is Shared or Key_Shared and has had a consumer with a filter, so the
+    // messages of one batch may go to several consumers.
     bool divides;
     struct broker_ordinal_set kept;  // entries that dispatch has passed and no consumer has
 
     struct filter_delivery *deliveries;  // uthash by ordinal: batches that were sent
     size_t deliveries_purged;            // their number after the last purge
-    // Entries up to this ordinal may have had deliveries that are not in that table: by an earlier
-    // owner of the topic, or before a seek.
+    // Entries up to this ordinal may have had deliveries that are not in `deliveries`: by an
+    // earlier owner of the topic, or before a seek.
     uint64_t forgotten_last;
     // Entries up to this ordinal may have been sent under another filter of the subscription.
     uint64_t changed_last;
-    // It has divided batches under a filter of its own, perhaps at an earlier owner of the topic.
+    // The subscription has divided batches under its own filter, perhaps at an earlier owner of the
+    // topic.
     bool was_divided;
     struct filter_storing *storing;  // NULL: the cursor has stored both
     uint64_t sought_padded;          // the entry of a seek whose id was of a padded batch; 0: none

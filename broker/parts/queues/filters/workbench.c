@@ -67,7 +67,8 @@ void filter_topic_wake_later(struct filter_topic *topic) {
     workbench_of(topic)->wakes = true;
 }
 
-// An entry of a non-persistent topic cannot wait.
+// Returns whether the topic's filters have used up this turn's work. Never true for a
+// non-persistent topic, whose entries cannot wait.
 static bool is_out_of_time(const struct filter_topic *topic) {
     return topic->workbench && topic->workbench->work > TURN_WORK_MAX &&
            topic->part.topic->name.is_persistent;
@@ -82,8 +83,9 @@ bool filter_has_to_yield(struct filter_subscription *self, const struct managed_
 
 // JUDGING
 
-// The reference to the payload keeps its address from being used for another entry. A single
-// message costs too little to be shared, so it takes the place of the entry before it.
+// Returns the decoded entry, from the cache if possible. The held reference keeps the payload's
+// address from being reused for another entry. Single messages are too cheap to be worth caching,
+// so they all use slot 0.
 static const struct filter_opened *entry_open(struct filter_workbench *self,
                                               const struct broker_delivery *delivery) {
     const struct managed_entry *entry = delivery->entry;
@@ -197,7 +199,8 @@ struct filter_view filter_view_of(struct filter_subscription *self,
 
 // CUTTING
 
-// Our codec may compress worse than the producer's, so a cut batch can be the larger one.
+// The broker's codec may compress worse than the producer's, so a cut batch can be larger than the
+// stored one.
 bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view, bool pads,
                      struct broker_delivery *delivery) {
     struct filter_workbench *self = workbench_of(topic);

@@ -49,7 +49,8 @@ void filter_topic_wake_later(struct filter_topic *topic);
 // nothing, if a client could not receive that batch. `pads`: see filter_pad.
 bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view, bool pads,
                      struct broker_delivery *delivery);
-// Returns a copy of a mask, in one of two places that stay valid until they are used again.
+// Returns a copy of a mask, in one of two buffers that `is_rest` selects. It is valid until that
+// buffer is used again.
 const struct broker_batch_acks *filter_mask_lend(struct filter_topic *topic, bool is_rest,
                                                  const uint64_t *mask, uint32_t count);
 

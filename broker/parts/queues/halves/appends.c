@@ -1,4 +1,4 @@
-// Records on their way to the log, and what follows once they are stored.
+// Appends records to the log, and applies them once they are stored.
 #include "broker/parts/queues/halves/staging.h"
 #include "broker/topic/events.h"
 
@@ -87,8 +87,8 @@ static void record_apply(struct broker_halves *self, const struct half_append *a
         (void)broker_ordinal_set_add(&self->waiting_letters, ordinal);
 }
 
-// The entry of a failed append may still be found in the log. So no further request can be judged,
-// and the topic is loaded again.
+// Called when an append ends. A failed append may still have reached the log, so after one no
+// further request can be decided, and the topic is loaded again.
 void staging_append_end(struct half_append *append, bool is_appended, uint64_t ordinal,
                         rt_err err) {
     struct broker_halves *self = append->staging;

@@ -1,5 +1,5 @@
-// What time does to a staging topic: open messages are checked and parked, and outcomes are
-// forgotten. Checking and parking append a copy of the message, which replaces the one before.
+// The timed work of a staging topic: open messages are checked and parked, and outcomes are
+// forgotten. Checking and parking append a copy of the message, which replaces the previous copy.
 #include <stdlib.h>
 
 #include "broker/names/staging_topics.h"
@@ -47,7 +47,8 @@ static uint64_t prepared_ms(const struct half_item *item) {
     return item->prepared_s * UINT64_C(1000);
 }
 
-// The time of the prepare is known in whole seconds only.
+// Returns when the message is to be parked. Adds a second, since the time of the prepare is known
+// in whole seconds only.
 static uint64_t parking_ms(const struct broker_halves *self, const struct half_item *item) {
     return prepared_ms(item) + 1000 + self->settings.age_max_ms;
 }
@@ -64,7 +65,8 @@ static rt_err copy_append(struct broker_halves *self, const struct broker_entry_
     return err;
 }
 
-// The dead letter comes first, so that a crash in between cannot leave the message without one.
+// Parks a message. The dead letter is appended first, so that a crash in between cannot leave the
+// message without one.
 static rt_err park(struct broker_halves *self, const struct broker_entry_facts *facts,
                    const struct half_record *record, bool has_letter) {
     const struct half_record letter = {
@@ -106,8 +108,8 @@ static void message_copy(struct broker_halves *self, const struct managed_entry 
         RT_IGNORE(copy_append(self, &facts, &record, NULL));
 }
 
-// A read begins with the oldest message, so one that cannot be read must not be picked with the
-// others again.
+// Postpones the check of a message that could not be read. Reads begin with the oldest message, so
+// it must not be picked together with the others again.
 static void unreadable_postpone(struct broker_halves *self, const struct pick *pick, rt_err err) {
     struct half_item *item = half_items_find(&self->table.items, pick->key);
     if (rt_log_allows(&self->log_limit, "broker"))
@@ -162,7 +164,8 @@ static uint64_t room_for_checks(const struct broker_halves *self) {
     return backlog < BACKLOG_MAX ? BACKLOG_MAX - backlog : 0;
 }
 
-// A picked message stays in its line, so that it is picked again unless its copy is stored.
+// Picks a due message for a check or for parking, or postpones it. A picked message stays queued,
+// so that it is picked again unless its copy is stored.
 static void due_pick(struct broker_halves *self, struct half_item *item, uint64_t *room,
                      struct half_copying *copying) {
     struct half_items *items = &self->table.items;
@@ -214,6 +217,7 @@ static void carried_pick(struct broker_halves *self, struct half_copying *copyin
     }
 }
 
+// Selects the old records to copy forward: those more than `distance` behind the end of the log.
 // The distance grows with the table, so that the copies are a small part of the log.
 void staging_carry_forward(struct broker_halves *self) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
@@ -273,12 +277,13 @@ static uint64_t next_pick_ms(const struct broker_halves *self, uint64_t now_ms) 
     uint64_t next_ms = due ? due->rank : UINT64_MAX;
     if (self->carry_last || (unasked && room_for_checks(self))) return now_ms;
     if (!unasked) return next_ms;
-    // Nothing reports that a checker has acknowledged its backlog.
+    // Polls, because no event reports that a checker has acknowledged its backlog.
     if (staging_checkers(self)) next_ms = earlier(next_ms, now_ms + RECHECK_MS);
     return earlier(next_ms, parking_ms(self, unasked));
 }
 
-// It wakes at least once a minute, since the wall clock may be set.
+// Sets the timer for the next due work. It fires at least once a minute, since the wall clock may
+// be changed.
 void staging_checks_plan(struct broker_halves *self) {
     const struct half_items *items = &self->table.items;
     const struct half_item *outcome = half_items_first(items, HALF_LINE_OUTCOMES);

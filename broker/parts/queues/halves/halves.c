@@ -1,4 +1,4 @@
-// The row of half messages: the life of a staging topic, and what it shows to the core.
+// The feature for half messages: the life cycle of a staging topic, and its hooks.
 #include <assert.h>
 
 #include "broker/names/staging_topics.h"
@@ -65,7 +65,8 @@ static void on_settings_change(struct broker_topic *topic) {
     struct broker_halves *self = broker_halves_of(topic);
     if (!self) return;
     settings_read(self);
-    // The deletion of an unused topic would end the memory of its outcomes.
+    // Keeps an idle topic as long as its outcomes must be remembered, since deleting it would lose
+    // them.
     topic->settings.idle_s =
         (uint32_t)within(self->settings.remember_ms / 1000 + 1, topic->settings.idle_s, UINT32_MAX);
     self->is_resume_due = true;
@@ -174,7 +175,8 @@ static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-// A subscription that was reset, or that a crash has left behind, would keep settled records.
+// Moves all subscriptions past the settled records. One that was reset, or that a crash has left
+// behind, would otherwise retain them.
 static void on_periodic_check(struct broker_part *part) {
     struct broker_halves *self = staging_of_part(part);
     if (!self->is_serving) return;
@@ -196,7 +198,8 @@ static void truncation_refuse(struct rt_task *task) {
     rt_free(refusal);
 }
 
-// A truncation would remove messages that have not reached their topic.
+// Refuses a truncation while the topic is in use, because it would remove messages that have not
+// reached their target.
 static bool save_before_truncate(struct broker_part *part, struct managed_op *op,
                                  managed_op_done_fn *done) {
     if (!is_in_use(part)) return false;

@@ -48,9 +48,9 @@ struct broker_halves_listing {
 };
 void broker_halves_list(struct broker_halves *self, struct broker_halves_listing *listing);
 
-// A verdict of an operator. RT_EEXIST: the first verdict was the opposite one. RT_ENOTFOUND: the id
-// is not known. RT_EREADONLY: this cluster is not the active one. After another error the verdict
-// may or may not be stored.
+// An operator's verdict. Fails with RT_EEXIST if the first verdict was the opposite one,
+// RT_ENOTFOUND if the id is not known, and RT_EREADONLY if this cluster is not the active one.
+// After another error the verdict may or may not be stored.
 struct broker_half_verdict {
     struct rt_bytes id;  // borrowed
     bool commits;

@@ -85,7 +85,7 @@ struct half_item *half_items_find(const struct half_items *items, struct half_ke
     return number ? item_at(items, number) : NULL;
 }
 
-// A free item has the number 0, and the next free number as its place.
+// Allocates an item number. A free item has `number` 0, and the next free number in `place`.
 static uint32_t number_allocate(struct half_items *items) {
     uint32_t number = items->first_free;
     if (number) {

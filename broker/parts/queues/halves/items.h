@@ -13,7 +13,8 @@ struct half_key {
 };
 struct half_key half_key_of(struct rt_bytes id);
 
-// An item is in at most one line, and the item with the lowest rank is first.
+// A line is a priority queue. An item is in at most one, and the item with the lowest rank is
+// first.
 enum half_line {
     HALF_LINE_NONE,
     HALF_LINE_CHECKS,   // open; the rank is the time of the next check
@@ -38,11 +39,12 @@ struct half_item {
     // The commit was stored before the message, so its record does not prove that there was one.
     uint16_t has_early_commit : 1;
     uint16_t has_letter : 1;  // it is still open, and the dead letter for its parking is stored
-    // These records are on their way to the log.
+    // Which records of the item are being appended to the log.
     uint16_t stores_message : 1, stores_verdict : 1, stores_copy : 1;
 };
 
-// Zero is empty, but `seed` should be random, so that clients cannot choose ids that collide.
+// A zeroed struct is empty, but `seed` should be random, so that clients cannot choose ids that
+// collide.
 struct half_items {
     uint64_t seed;
     size_t count;

@@ -1,5 +1,5 @@
-// Moves committed messages to the target, and dead letters to their topic. Each has a mover of its
-// own, so that a dead-letter topic that refuses delays no commit.
+// Moves committed messages to the target, and dead letters to their topic. Each kind has its own
+// mover, so that a failing dead-letter topic delays no commit.
 #include "broker/names/staging_topics.h"
 #include "broker/parts/queues/halves/staging.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
@@ -30,7 +30,8 @@ static void move_add(struct half_route *route, struct half_item *item, uint64_t 
     move->move.ordinal = ordinal;
     move->move.order = broker_position_of(spans, order);
     move->move.may_be_stored = order <= route->staging->replayed;
-    // It has to be the same after a reload, and should not follow the pattern of the log's entries.
+    // The number has to be the same after a reload, and should not follow the pattern of the log's
+    // entries.
     move->move.number = item ? item->key.words[1] : ordinal;
     rt_list_push_back(&route->moves, &move->link);
     route->count++;
@@ -77,7 +78,8 @@ static struct queue_routing routing_read(const struct broker_halves *self) {
     return routing;
 }
 
-// A flush fails only if the topic is lost or closing.
+// Called when the cursor has stored the routing. The flush fails only if the topic is lost or
+// closing.
 static void on_routing_stored(struct managed_op *op, rt_err err) {
     struct broker_halves *self = rt_container_of(op, struct broker_halves, routing_flush);
     if (!err && self->is_serving) queue_mover_route(self->commits.mover, self->next_routing);
@@ -136,8 +138,8 @@ static bool commit_prepare(struct queue_mover_owner *owner, struct queue_move *c
     return true;
 }
 
-// After a reload an early commit would look as if it still waited for its message, and a message
-// that is sent again would be delivered again. So another record takes its place.
+// Replaces an early commit by a MOVED record. After a reload the commit would otherwise seem to
+// wait for its message, and a resent message would be delivered again.
 static bool early_commit_replace(struct broker_halves *self, const struct half_move *move) {
     const struct half_append wanted = {.record = {.kind = HALF_RECORD_MOVED,
                                                   .key = move->item->key,
@@ -185,7 +187,8 @@ static void commits_open(struct broker_halves *self) {
     rt_buf_fini(&target);
 }
 
-// A new hash takes effect when the moves with the former one have ended.
+// Starts the moves of committed messages. A new hashing scheme takes effect when the moves with the
+// former one have ended.
 static void commits_run(struct broker_halves *self) {
     struct half_route *route = &self->commits;
     struct half_items *items = &self->table.items;

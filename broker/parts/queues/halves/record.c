@@ -26,7 +26,8 @@ static bool id_read(const struct broker_entry_facts *facts, struct rt_bytes *id)
     return property_find(facts, HALF_PROPERTY_ID, id) && id->size && id->size <= HALF_ID_MAX;
 }
 
-// Readable batches were split before. The outer properties of another one say nothing reliable.
+// Returns why the entry is no valid request, or NULL. Readable batches were split earlier, and the
+// outer properties of an unreadable batch are not reliable.
 static const char *fault_of(const struct broker_entry_facts *facts, struct rt_bytes *id) {
     if (facts->is_batch) return "unreadableBatch";
     if (facts->is_chunk) return "chunk";
@@ -79,7 +80,7 @@ static bool is_undecided(const struct broker_entry_facts *facts) {
            rt_bytes_equal(reason, RT_BYTES_LITERAL(HALF_REASON_UNDECIDED));
 }
 
-// Later releases may add words.
+// Later releases may add words to the stamp.
 bool half_record_read(const struct broker_entry_facts *facts, struct half_record *record) {
     struct rt_bytes stamp = {0}, id = {0};
     uint64_t checks = 0;

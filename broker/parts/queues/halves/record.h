@@ -1,5 +1,5 @@
-// The entries of a staging topic: what clients send, and the stamp by which the broker makes a
-// record of it. README.md has the format. Pure.
+// The entries of a staging topic: what clients send, and the stamp that the broker adds to make an
+// entry a record. README.md has the format. Pure.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_HALVES_RECORD_H
 #define GEMINGA_BROKER_PARTS_QUEUES_HALVES_RECORD_H
 
@@ -31,8 +31,8 @@ bool half_partition_read(const struct broker_entry_facts *facts, uint64_t *parti
 
 // Returns false if the entry has no valid stamp: a broker without this feature has stored it.
 bool half_record_read(const struct broker_entry_facts *facts, struct half_record *record);
-// Appends the entry with the stamp of `record` in place of any other. `fault`: of a dead letter;
-// NULL: none. RT_EPROTO: its metadata cannot be decoded.
+// Appends the entry to `out`, with the stamp of `record` in place of any other. `fault` says why it
+// is a dead letter, or is NULL. Fails with RT_EPROTO if the metadata cannot be decoded.
 rt_err half_record_stamp(const struct broker_entry_facts *facts, const struct half_record *record,
                          const char *fault, struct rt_buf *out);
 // Appends an entry without a payload: a verdict that the broker itself writes.

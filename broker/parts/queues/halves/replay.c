@@ -25,8 +25,8 @@ static void replay_end(struct replay *replay, rt_err err, const char *why) {
     broker_topic_drop(self->part.topic);
 }
 
-// A broker without this feature has stored the entry, so it is judged now. Returns false if it
-// loses.
+// Judges an entry that a broker without this feature has stored. Returns false if the entry is to
+// be ignored.
 static bool unstamped_judge(const struct broker_halves *self,
                             const struct broker_entry_facts *facts, struct half_record *record) {
     struct half_message message = {.check_after_ms = self->settings.check_after_ms};
@@ -59,8 +59,8 @@ static void on_entry(struct managed_scan *scan, const struct managed_entry *entr
     scan->next = broker_acks_next_open(managed_cursor_acks(self->cursor), scan->next);
 }
 
-// An entry that is skipped may be a verdict or a committed message, so only the operator can permit
-// that (autoSkipNonRecoverableData).
+// Returns whether to skip unreadable entries. They may be verdicts or committed messages, so only
+// the operator can permit that (autoSkipNonRecoverableData).
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     struct broker_halves *self = rt_container_of(scan, struct replay, scan)->staging;
     const struct broker_topic *topic = self->part.topic;
@@ -94,8 +94,8 @@ static void scan_start(struct replay *replay) {
                        broker_acks_next_open(acks, acks->done + 1), MANAGED_SCAN_END, &scan_calls);
 }
 
-// A NEW STAGING TOPIC notes the partitions of its target. So it knows even before its first move
-// that it must not create the target if that is deleted.
+// A NEW STAGING TOPIC stores the partition count of its target. So it knows even before its first
+// move that it must not create the target again after a deletion.
 
 static void on_routing_stored(struct managed_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, flush);

@@ -32,8 +32,8 @@ static rt_err verdict_append(struct broker_halves *self, struct rt_bytes id,
 
 // CLIENTS
 
-// An application must not take a chunk or a message of a transaction for a prepared one, so these
-// get no receipt.
+// Refuses a chunk or a message of a transaction. With a receipt, an application would take it for a
+// prepared message.
 static bool is_refused(struct broker_publish *publish) {
     const struct broker_entry_facts *facts = publish->facts;
     if (!facts->is_chunk && !facts->has_txn) return false;
@@ -93,7 +93,8 @@ static struct half_append *append_of(struct rt_list *node) {
     return rt_container_of(node, struct half_append, link);
 }
 
-// An entry whose metadata cannot be edited is stored without a stamp, and a replay judges it again.
+// Returns the entry with its stamp. An entry whose metadata cannot be edited is stored without one,
+// and a replay judges it again.
 void staging_stamps(struct broker_part *part, struct broker_publish *publish,
                     struct broker_append *append) {
     const struct half_append *half = append_of(staging_of_part(part)->appends.prev);
@@ -109,7 +110,8 @@ void staging_stamps(struct broker_part *part, struct broker_publish *publish,
     rt_buf_fini(&stamped);
 }
 
-// An entry that the log has not taken ends at once, and the others end in the order of the log.
+// Called when a publish ends: at once if the log did not take the entry, and otherwise in the order
+// of the log.
 void staging_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
     struct rt_list *appends = &staging_of_part(part)->appends;
     struct rt_list *node = publish->is_appended ? appends->next : appends->prev;

@@ -17,7 +17,7 @@ struct half_settings {
     enum client_hashing hashing;
 };
 
-// The way of entries to the target, or to the dead-letter topic (moves.c).
+// The route by which entries reach the target, or the dead-letter topic (moves.c).
 struct half_route {
     struct broker_halves *staging;
     struct queue_mover *mover;  // NULL: it has had no entry yet
@@ -33,8 +33,8 @@ struct broker_halves {
     struct half_table table;
     // A record is acknowledged once it is settled. NULL: the cursor is not open.
     struct managed_cursor *cursor;
-    // The table is that of the log. False while it is loaded, when the topic closes, and after an
-    // append of unknown outcome.
+    // The table matches the log. False during loading, when the topic closes, and after an append
+    // of unknown outcome.
     bool is_serving;
     bool is_broken;           // the topic has to be closed
     bool has_waiters;         // publishes or verdicts wait for a change of the table
@@ -75,7 +75,7 @@ static inline void staging_changed(struct broker_halves *self) {
 
 // APPENDS (appends.c)
 
-// A record on its way to the log.
+// A record that is being appended to the log.
 struct half_append {
     struct rt_list link;
     struct broker_halves *staging;
@@ -91,9 +91,10 @@ struct half_append {
 // Keeps a copy of `wanted` in the list of appends.
 struct half_append *staging_append_begin(struct broker_halves *self,
                                          const struct half_append *wanted);
-// Frees it. `is_appended`: the log has taken the entry, so it may be stored in spite of an error.
+// Ends and frees the append. `is_appended` means that the log has taken the entry, so it may be
+// stored in spite of an error.
 void staging_append_end(struct half_append *append, bool is_appended, uint64_t ordinal, rt_err err);
-// Appends an entry of the broker. After an error nothing has happened.
+// Appends an entry that the broker has made. An error means that nothing has changed.
 rt_err staging_append(struct broker_halves *self, const struct half_append *wanted,
                       struct rt_bytes entry);
 // Acknowledges the records in the cursor, and in all subscriptions.
@@ -115,7 +116,7 @@ void staging_verdicts_resume(struct broker_halves *self);
 
 // MOVES (moves.c)
 void staging_moves_init(struct broker_halves *self);
-// Gives the routing of commits to the cursor, which the caller flushes. No move is unsettled.
+// Sets the routing of commits in the cursor, which the caller flushes. All moves must be settled.
 void staging_routing_set(struct broker_halves *self, struct queue_routing routing);
 void staging_moves_run(struct broker_halves *self);
 void staging_moves_close(struct broker_halves *self);
@@ -127,7 +128,7 @@ void staging_checks_plan(struct broker_halves *self);  // sets the timer
 void staging_carry_forward(struct broker_halves *self);
 unsigned staging_checkers(const struct broker_halves *self);
 
-// LOADING (replay.c) holds the topic. `is_serving` is true if it has succeeded.
+// LOADING (replay.c). The load holds the topic, and sets `is_serving` if it succeeds.
 void staging_load(struct broker_halves *self);
 
 #endif

@@ -27,7 +27,8 @@ static enum half_judgement prepare_judge(const struct half_item *item, bool is_f
     return is_full ? HALF_FULL : HALF_STORE;
 }
 
-// A verdict need not wait for its half message: it lies behind that in the log.
+// A verdict need not wait until its half message is stored, since it follows that message in the
+// log.
 static enum half_judgement verdict_judge(const struct half_item *item, bool commits,
                                          enum half_kind *kind) {
     if (item->stores_verdict) return HALF_WAITS;
@@ -50,9 +51,9 @@ enum half_judgement half_table_judge(const struct half_table *table, enum half_r
     return verdict_judge(item, request == HALF_COMMIT, &record->kind);
 }
 
-// APPLYING. The state that a record meets may be older than the one that it was judged against: the
-// stored cursor is behind, so a replay sees ids again that were moved and forgotten. The record
-// wins.
+// APPLYING. A record may meet an older state than the one that it was judged against: the stored
+// cursor lags, so a replay sees ids again that were moved and forgotten. The record then overrides
+// the state.
 
 static void become(struct half_table *table, struct half_item *item, enum half_state state,
                    enum half_line line, uint64_t rank) {
@@ -137,7 +138,7 @@ struct half_settled half_table_apply(struct half_table *table, const struct half
 void half_table_begin(struct half_table *table, const struct half_record *record, bool is_copy) {
     if (!changes_state(record)) return;
     struct half_item *item = item_of(table, record->key);
-    // A copy behind a verdict would open the id again.
+    // A copy that follows a verdict in the log would open the id again.
     assert(!item->stores_verdict);
     if (is_copy) {
         assert(half_item_is_open(item) && !item->stores_copy);
@@ -181,7 +182,8 @@ bool half_table_forget(struct half_table *table, uint64_t since_ms, size_t count
                        struct half_settled *settled) {
     struct half_item *item = half_items_first(&table->items, HALF_LINE_OUTCOMES);
     *settled = (struct half_settled){0};
-    // A half message that is being stored was judged by this outcome, and so is the next verdict.
+    // Keeps the outcome while a record of the id is being stored: its half message was judged by
+    // this outcome, and so is the next verdict.
     if (!item || is_storing(item)) return false;
     if (item->rank >= since_ms &&
         half_items_line_length(&table->items, HALF_LINE_OUTCOMES) <= count_max)

@@ -48,7 +48,7 @@ struct half_record {
     uint16_t checks;
 };
 
-// Zero is empty; see `seed` of the items.
+// A zeroed struct is empty, but see `seed` in struct half_items.
 struct half_table {
     struct half_items items;
     size_t counts[HALF_STATES];  // of items; that of HALF_UNKNOWN is not kept
@@ -74,7 +74,8 @@ enum half_judgement {
     HALF_FULL        // a half message, while `unfinished_max` is reached
 };
 
-// With HALF_STORE it sets the kind of the record, whose key the caller has set.
+// Judges a request. With the result HALF_STORE it sets the kind of `record`, whose key the caller
+// has set.
 enum half_judgement half_table_judge(const struct half_table *table, enum half_request request,
                                      size_t unfinished_max, struct half_record *record);
 
@@ -86,16 +87,18 @@ struct half_settled {
     unsigned count;
 };
 
-// The record is on its way to the log. `is_copy`: the broker has copied an open message.
+// Called when the append of a record begins. `is_copy` means that the broker has copied an open
+// message.
 void half_table_begin(struct half_table *table, const struct half_record *record, bool is_copy);
-// The record is stored at `ordinal`; 0: it is certainly not stored.
+// Called when the append ends. The record is stored at `ordinal`, or certainly not stored if that
+// is 0.
 struct half_settled half_table_end(struct half_table *table, const struct half_record *record,
                                    bool is_copy, uint64_t ordinal);
-// The record was found in the log.
+// Applies a record that was found in the log.
 struct half_settled half_table_apply(struct half_table *table, const struct half_record *record,
                                      uint64_t ordinal);
 
-// The target has stored the message of an item in the state HALF_MOVING.
+// Called when the target has stored the message of an item in the state HALF_MOVING.
 struct half_settled half_table_moved(struct half_table *table, struct half_item *item,
                                      uint64_t now_ms);
 // Forgets the oldest outcome if it is from before `since_ms`, or if there are more than

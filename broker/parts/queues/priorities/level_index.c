@@ -27,7 +27,8 @@ static uint64_t floor_of(const struct priority_index *index) {
     return floor;
 }
 
-// THE SIDE LOG. A record that is lost only makes the next owner read its entries.
+// THE SIDE LOG. If a record is lost, the next owner of the topic just reads the entries that it
+// described.
 
 static void saved_add(struct priority_index *index, struct priority_saved saved) {
     index->saved = rt_realloc(index->saved, (index->saved_count + 1) * sizeof(saved));
@@ -79,7 +80,8 @@ static void unsaved_add(struct priority_index *index, size_t bytes) {
 
 // NEW ENTRIES
 
-// Only markers of transactions are stored without a publish. A shadow topic stores nothing itself.
+// Labels the entries up to `last` as transaction markers, the only entries that are stored without
+// a publish. This does not hold for a shadow topic, which stores nothing itself.
 static void markers_add(struct priority_index *index, uint64_t last) {
     if (!managed_ledger_is_shadow(index->topic->log))
         priority_levels_set(&index->levels, index->newest + 1, last, PRIORITY_MARKER);
@@ -140,8 +142,8 @@ static bool is_canceled(struct managed_scan *scan) {
     return !rt_container_of(scan, struct priority_index, reading)->log;
 }
 
-// An absent entry may come back, so it stays unknown until a later pass. This pass goes on with the
-// next ledger, for the subscriptions that do not need the entry.
+// Continues the scan with the next ledger, for the subscriptions that do not need the absent entry.
+// That entry may come back, so it stays unknown until a later pass.
 static void absent_ledger_pass(struct priority_index *index, uint64_t ordinal) {
     const int64_t ledger = broker_position_of(spans_of(index), ordinal).ledger;
     index->scanned =

@@ -35,14 +35,14 @@ struct priority_index {
 };
 
 void priority_index_init(struct priority_index *index, struct broker_topic *topic);
-// While it is open, its scale stays wide or narrow.
+// Opens the index. Its scale cannot change between wide and narrow while it is open.
 void priority_index_open(struct priority_index *index);
 // Frees all labels. The index may be opened again at once. A read under way holds the topic.
 void priority_index_close(struct priority_index *index);
-// Deletes the side log, if there is one. The index is not open.
+// Deletes the side log, if there is one. The index must not be open.
 void priority_index_delete(struct broker_topic *topic);
 
-// A publish has stored this entry. `label` may be PRIORITY_UNKNOWN.
+// Called when a publish has stored this entry. `label` may be PRIORITY_UNKNOWN.
 void priority_index_add(struct priority_index *index, uint64_t ordinal, unsigned label,
                         size_t bytes);
 // Labels the entries at the end of the log that no publish has stored.

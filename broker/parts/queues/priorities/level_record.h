@@ -9,9 +9,8 @@
 // Returns false if all blocks were saved before.
 bool priority_record_encode(struct priority_levels *levels, const struct broker_ledger_list *spans,
                             struct rt_buf *record);
-// Labels the record's entries that lie behind the ordinal `floor`. Returns the ordinal of its last
-// entry that the topic has, or 0. It stops at bytes that cannot be decoded; the other entries stay
-// unknown.
+// Labels the record's entries after the ordinal `floor`. Returns the ordinal of its last entry that
+// the topic has, or 0. Stops at bytes that cannot be decoded; the other entries stay unknown.
 uint64_t priority_record_apply(struct priority_levels *levels,
                                const struct broker_ledger_list *spans, uint64_t floor,
                                struct rt_bytes record);

@@ -86,7 +86,7 @@ static uint64_t block_end(uint64_t ordinal, uint64_t last) {
     return end < last ? end : last;
 }
 
-// The entry is unknown.
+// Labels an entry, which must be unknown so far.
 static void entry_set(struct priority_block *block, size_t at, unsigned label) {
     block->labels[at] = (uint8_t)label;
     block->counts[PRIORITY_UNKNOWN]--;
@@ -163,8 +163,8 @@ uint64_t priority_levels_next(const struct priority_levels *levels, const struct
     return 0;
 }
 
-// Begins with the counts of the whole block and takes off what is acknowledged, which is little in
-// most blocks of a backlog.
+// Counts a block's unacknowledged entries by label. Adds the counts of the whole block and
+// subtracts the acknowledged entries, which are few in most blocks of a backlog.
 static void block_count(const struct priority_block *block, const struct broker_acks *acks,
                         uint64_t first, uint64_t counts[PRIORITY_WIDE_LABELS]) {
     unsigned end = block->extension ? PRIORITY_WIDE_LABELS : PRIORITY_LABELS;

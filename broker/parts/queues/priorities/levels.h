@@ -11,7 +11,7 @@
 
 enum { PRIORITY_BLOCK_ENTRIES = 4096 };
 
-// What a block needs besides, once it has a label of a wide scale.
+// The extra data that a block needs once it has a label of a wide scale.
 struct priority_extension {
     uint16_t counts[PRIORITY_WIDE_LABELS - PRIORITY_LABELS];
     uint64_t ninth_bits[PRIORITY_BLOCK_ENTRIES / 64];  // of the labels
@@ -34,7 +34,7 @@ struct priority_levels {
     unsigned highest_label;  // of all that were set
 };
 
-// No entry has had this label or a higher one.
+// Returns an upper bound: no entry has had this label or a higher one.
 static inline unsigned priority_levels_end(const struct priority_levels *levels) {
     return levels->highest_label < PRIORITY_LABELS ? PRIORITY_LABELS : levels->highest_label + 1;
 }
@@ -48,7 +48,7 @@ void priority_levels_clear(struct priority_levels *levels);  // also frees its m
 // Labels the unknown entries from `first` to `last`. A label never changes.
 void priority_levels_set(struct priority_levels *levels, uint64_t first, uint64_t last,
                          unsigned label);
-// The same for labels that are saved already.
+// Like priority_levels_set, for labels that are saved already.
 void priority_levels_restore(struct priority_levels *levels, uint64_t first, uint64_t last,
                              unsigned label);
 unsigned priority_levels_get(const struct priority_levels *levels, uint64_t ordinal);
@@ -58,7 +58,7 @@ uint64_t priority_levels_next(const struct priority_levels *levels, const struct
 // Counts the entries up to `last` that are not acknowledged. No later entry may have a label.
 void priority_levels_count(const struct priority_levels *levels, const struct broker_acks *acks,
                            uint64_t last, uint64_t counts[PRIORITY_WIDE_LABELS]);
-// Frees the blocks that have no entry behind this one. Their entries become unknown.
+// Frees the blocks that have no entry after `ordinal`. Their entries become unknown.
 void priority_levels_forget(struct priority_levels *levels, uint64_t ordinal);
 
 #endif

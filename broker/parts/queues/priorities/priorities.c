@@ -85,7 +85,7 @@ static void before_subscription_close(struct broker_subscription *subscription, 
     ranking_free(subscription);
 }
 
-// The subscription may have entries whose labels are not known.
+// Completes the index, since the subscription may have entries whose labels are not known.
 static void priorities_extend(struct broker_subscription *subscription) {
     struct priorities *self = priorities_of(subscription->topic);
     if (self) priority_index_complete(&self->index);
@@ -134,8 +134,9 @@ static void switch_on(struct broker_topic *topic) {
     }
 }
 
-// Dispatch finds the entries that a ranking has taken over only if it begins again, which it does
-// when the consumers have reconnected.
+// Switches priorities off, and disconnects the consumers of ranked subscriptions. Dispatch finds
+// the entries that a ranking has taken over only when it restarts, which it does when they
+// reconnect.
 static void switch_off(struct priorities *self) {
     struct broker_subscription *subscription, *next;
     self->is_on = false;
@@ -253,7 +254,7 @@ static enum broker_block unranked_reason(const struct broker_topic *topic, uint6
     return absence->err == RT_ENOTFOUND ? BROKER_BLOCK_LOST : BROKER_BLOCK_ABSENT;
 }
 
-// The oldest open entry keeps all later ledgers, so operators need to know if it starves.
+// Tells operators if the oldest unacknowledged entry starves, since it retains all later ledgers.
 static bool get_blocked_reason(const struct broker_part *part,
                                const struct broker_subscription *subscription,
                                struct broker_blocked_reason *why) {

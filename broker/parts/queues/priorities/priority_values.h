@@ -1,4 +1,4 @@
-// What messages and settings say about priorities. Pure.
+// Reads priorities from messages and settings. Pure.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_PRIORITIES_PRIORITY_VALUES_H
 #define GEMINGA_BROKER_PARTS_QUEUES_PRIORITIES_PRIORITY_VALUES_H
 

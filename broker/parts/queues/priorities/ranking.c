@@ -4,7 +4,7 @@
 
 enum { ROOM_FIRST = 16, ROOM_MAX = MANAGED_GATHER_MAX };
 
-// One call of priority_ranking_choose.
+// The state of one call of priority_ranking_choose.
 struct round {
     struct priority_ranking *ranking;
     struct priority_index *index;
@@ -37,7 +37,7 @@ static void arrays_allocate(struct priority_ranking *ranking, unsigned width) {
     ranking->chosen = rt_alloc_zero(ROOM_MAX, sizeof(*ranking->chosen));
 }
 
-// Dispatch begins, or begins again at the mark-delete position.
+// Called when dispatch begins, or begins again at the mark-delete position.
 static void restart(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     if (!ranking->chosen) arrays_allocate(ranking, priority_levels_width(&round->index->levels));
@@ -50,7 +50,8 @@ static void restart(const struct round *round) {
     ranking->room = ROOM_FIRST;
 }
 
-// Chosen entries that are still in `again` were not dispatched, as under a rate limit.
+// Adapts the size of the next choice to how much of the last one was dispatched. Chosen entries
+// that are still in `again` were not, as under a rate limit.
 static void choice_settle(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     unsigned count = ranking->chosen_count, left = 0;
@@ -64,7 +65,8 @@ static void choice_settle(const struct round *round) {
     ranking->chosen_count = 0;
 }
 
-// Empties the set. An entry at or behind its mark needs no place: the mark will come to it.
+// Moves the entries of `set` to the `returned` sets of their labels. An entry at or after its
+// label's mark is left out, since the mark will reach it.
 static void returned_file(const struct round *round, struct broker_ordinal_set *set) {
     struct broker_ordinal_set taken = *set;
     *set = (struct broker_ordinal_set){0};
@@ -76,8 +78,9 @@ static void returned_file(const struct round *round, struct broker_ordinal_set *
     broker_ordinal_set_clear(&taken);
 }
 
-// Unknown entries keep coming on a shadow topic, so a wait ends with the entries that were there
-// when it began. The round then ends before the first later one.
+// Returns whether the round must wait for unknown labels. On a shadow topic unknown entries keep
+// coming, so a wait covers only the entries that existed when it began. The round then ends before
+// the first later one.
 static bool has_to_wait(struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     uint64_t unknown = priority_levels_next(&round->index->levels, round->acks, PRIORITY_UNKNOWN,
@@ -97,7 +100,8 @@ static bool has_to_wait(struct round *round) {
 
 // CHOOSING
 
-// A feature that keeps an entry back returns it with broker_subscription_due.
+// Returns the label's next new entry, or 0. Skips entries that a feature keeps back; the feature
+// returns them with broker_subscription_due.
 static uint64_t new_head(const struct round *round, unsigned label) {
     uint64_t *mark = &round->ranking->marks[label];
     for (uint64_t found; (found = priority_levels_next(&round->index->levels, round->acks, label,
@@ -146,8 +150,9 @@ static unsigned room_of(const struct round *round) {
     return (unsigned)(permits < room ? permits : room);
 }
 
-// A read delivers its entries in the order of the log, so the choice ends before an entry that
-// would overtake one of a higher level. Entries that the guard against starvation adds may.
+// Chooses the entries of the next read. A read delivers in the order of the log, so the choice ends
+// before an entry that would overtake one of a higher level. Only entries that are chosen against
+// starvation may overtake.
 static void entries_choose(const struct round *round) {
     struct priority_ranking *ranking = round->ranking;
     unsigned room = room_of(round);
@@ -182,7 +187,7 @@ void priority_ranking_choose(struct priority_ranking *ranking, struct priority_i
     if (!ranking->chosen || subscription->next < ranking->taken_over) restart(&round);
     if (subscription->next <= round.last) subscription->next = round.last + 1;
     ranking->taken_over = subscription->next;
-    // Turns of the oldest entry that could not be used are not saved up.
+    // Unused credit for sending the oldest entry does not accumulate.
     if (ranking->credit >= ranking->fairness) ranking->credit = (int64_t)ranking->fairness - 1;
     priority_index_follow(index);
     choice_settle(&round);

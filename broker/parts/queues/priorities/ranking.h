@@ -32,8 +32,8 @@ struct priority_ranking {
 };
 
 void priority_ranking_fini(struct priority_ranking *ranking);
-// Replaces the entries in `again` by the next entries to be delivered. It chooses none while an
-// open entry is unknown.
+// Replaces the entries in `again` by the next entries to be delivered. Chooses none while the label
+// of an unacknowledged entry is unknown.
 void priority_ranking_choose(struct priority_ranking *ranking, struct priority_index *index,
                              struct broker_subscription *subscription);
 void priority_ranking_count_sent(struct priority_ranking *ranking, uint64_t ordinal);

@@ -1,5 +1,5 @@
-// The way of an entry that has failed: it is counted and kept back, its record is stored, and then
-// it waits for its time or for its copy in the dead-letter topic.
+// Handles an entry that has failed: it is counted and kept back, its record is stored, and then it
+// waits until its retry is due or its copy is in the dead-letter topic.
 #include <assert.h>
 
 #include "broker/parts/queues/retries/retrying.h"
@@ -27,7 +27,8 @@ const char *retry_cause_name(enum retry_cause cause) {
 
 // RELEASING AND FORGETTING
 
-// Dispatch may have passed the entry, or have paused its key.
+// Makes an entry that was kept back deliverable again. Dispatch may have passed it, or have paused
+// its key.
 static void entry_release(struct retrying *self, const struct retry_item *item) {
     struct broker_subscription *subscription = self->subscription;
     if (!retrying_keeps_order(self)) return broker_subscription_due(subscription, item->ordinal);
@@ -35,7 +36,7 @@ static void entry_release(struct retrying *self, const struct retry_item *item) 
     broker_subscription_wake(subscription);
 }
 
-// The entry is acknowledged.
+// Forgets an entry that is acknowledged.
 static void entry_forget(struct retrying *self, uint64_t ordinal) {
     const struct retry_item *item = retry_table_find(&self->table, ordinal);
     if (item && broker_ordinal_set_has(&self->table.kept, ordinal)) entry_release(self, item);
@@ -43,9 +44,9 @@ static void entry_forget(struct retrying *self, uint64_t ordinal) {
     (void)broker_ordinal_set_remove(&self->suspects.unproven, ordinal);
 }
 
-// Entries are acknowledged in many ways: by consumers, transactions, operators, expiry. So items
-// are compared with the cursor from time to time. Only items that stay count towards the limit of a
-// turn.
+// Removes the items of acknowledged entries. Consumers, transactions, operators and expiry all
+// acknowledge, so items are compared with the cursor periodically. Only items that stay count
+// towards the limit of a turn.
 static void sweep_fire(struct rt_timer *timer) {
     struct retrying *self = rt_container_of(timer, struct retrying, sweep);
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
@@ -147,8 +148,8 @@ static struct retry_item fate_of(const struct retrying *self, uint32_t failures,
                                .is_unstored = true};
 }
 
-// The chunks of a message come back one after the other. They get one count and one time, so they
-// become a dead letter together.
+// The chunks of a message are returned one by one. They get one failure count and one due time, so
+// they become a dead letter together.
 void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause) {
     const struct broker_chunked_message *message = broker_chunked_of(self->subscription, ordinal);
     if (!message || !message->returned) {
@@ -174,8 +175,8 @@ void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause)
 
 // THE TIME-OUT OF ACKNOWLEDGEMENTS
 
-// The core's table has the pending entries in the order in which they were sent. The time of a
-// large message runs from its last chunk on.
+// Returns the pending entry that times out first. The core's table has them in the order in which
+// they were sent. The timeout of a chunked message starts with its last chunk.
 static struct broker_pending *oldest_pending(const struct retrying *self) {
     struct broker_pending *pending = self->subscription->pending;
     for (; pending; pending = pending->hh.next) {

@@ -187,7 +187,8 @@ static bool is_of_origin(const struct broker_letters_call *call,
            is_topic_or_partition(letter->origin, call->origin);
 }
 
-// A call for one position goes on only for the other chunks of a large message.
+// Returns whether the call wants this entry. A call for one position continues only for the other
+// chunks of a chunked message.
 static bool is_asked_for(struct walk *self, const struct managed_entry *entry) {
     const struct broker_entry_messages *messages = &self->messages;
     if (!self->call->has_position) return true;
@@ -198,7 +199,8 @@ static bool is_asked_for(struct walk *self, const struct managed_entry *entry) {
     return true;
 }
 
-// Readers do not get markers and aborted messages, so these are no letters.
+// Returns whether the entry is a marker or an aborted message. Readers do not get these, so they
+// are no letters.
 static bool is_hidden(struct walk *self, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
     return facts->is_marker ||
@@ -265,7 +267,8 @@ static void walk_end(struct walk *self) {
     call->done(call, err);
 }
 
-// A call that sends back ends by its time only after a letter, so that repeating it makes progress.
+// Returns whether the call has used up its time. A call that sends letters back ends only after at
+// least one, so that repeating it makes progress.
 static bool is_late(const struct walk *self) {
     const struct broker_letters_call *call = self->call;
     return rt_loop_now(call->topic->loop) - self->began_ns > CALL_S * RT_NS_PER_S &&

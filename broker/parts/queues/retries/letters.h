@@ -14,7 +14,8 @@
 #include "broker/topic/messages.h"
 #include "broker/topic/topic.h"
 
-// Valid during `found`. A batch that was stored whole, and a large message, are one letter.
+// A dead letter, valid during `found`. A batch that was stored whole, or a chunked message, is one
+// letter.
 struct broker_letter {
     struct proto_ml_position position;
     const struct broker_entry_facts *facts;
@@ -27,9 +28,9 @@ struct broker_letter {
 struct broker_letters_call {
     struct broker_topic *topic;
     struct rt_bytes holder;
-    // Only letters of this subscription of this topic, or of its partitions. The caller has checked
-    // that its client may produce there, if they are sent back. A list without a subscription has
-    // the whole backlog of the holder.
+    // Selects the letters of this subscription of this topic, or of its partitions. If they are
+    // sent back, the caller has checked that its client may produce there. Without a subscription,
+    // a list has the holder's whole backlog.
     struct rt_bytes origin, subscription;
     // Required for sending back: the partitions that `origin` has now, or 0. It may have had
     // another number when a letter was made, if it was deleted and created again.
@@ -37,10 +38,12 @@ struct broker_letters_call {
     bool has_position;  // only the letter at `position`
     struct proto_ml_position position;
     uint64_t before_ms;  // only letters that were published before this time; 0: any
-    // Lists the letters, until it returns false. NULL: they are sent back.
+    // Called for each letter of a list, until it returns false. If NULL, the letters are sent back
+    // instead.
     bool (*found)(struct broker_letters_call *call, const struct broker_letter *letter);
-    // Called once, in a later turn. RT_ENOTFOUND: there is no holder. RT_EAGAIN: the topic closes.
-    // RT_EUNREACHABLE: the origin takes no letter. Letters may have been sent back before an error.
+    // Called once, in a later turn. Fails with RT_ENOTFOUND if there is no holder, RT_EAGAIN if the
+    // topic closes, and RT_EUNREACHABLE if the origin takes no letter. Letters may have been sent
+    // back before an error.
     void (*done)(struct broker_letters_call *call, rt_err err);
 
     uint64_t count;    // results: letters that were sent back

@@ -1,5 +1,5 @@
-// The row `retries`: follows the settings of each durable subscription, and connects its state to
-// the hooks of dispatch.
+// The feature `retries`: follows the settings of each durable subscription, and connects its state
+// to the hooks of dispatch.
 #include "broker/parts/queues/retries/retries.h"
 
 #include "broker/parts/parts.h"
@@ -15,7 +15,8 @@ static struct retrying *retrying_of(const struct broker_subscription *subscripti
     return note ? rt_container_of(note, struct retrying, note) : NULL;
 }
 
-// Exclusive and Failover promise the order of all entries, so nothing is kept back from them.
+// Returns NULL for Exclusive and Failover: they promise the order of all entries, so nothing is
+// kept back from them.
 static struct retrying *shared_retrying_of(const struct broker_subscription *subscription) {
     return broker_subscription_is_shared(subscription) ? retrying_of(subscription) : NULL;
 }
@@ -61,7 +62,7 @@ static void retrying_free(struct retrying *self, bool releases) {
     rt_free(self);
 }
 
-// Waiting entries keep their time when the settings change.
+// Applies the retry settings. Waiting entries keep their due time when the settings change.
 static void subscription_configure(struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     struct retrying *self = retrying_of(subscription);
@@ -149,7 +150,8 @@ static bool intercept_redelivery(struct broker_part *part, const struct broker_r
     enum retry_cause cause = RETRY_REFUSED;
     (void)part;
     if (!self) return false;
-    // The core's own count would take more memory than the whole state of a retry.
+    // Drops the core's own redelivery count, which would take more memory than the whole state of a
+    // retry.
     broker_subscription_forget(returned->subscription, returned->ordinal);
     if (cause_of(self, returned, &cause)) retry_fail(self, returned->ordinal, cause);
     return !retrying_keeps_order(self) &&

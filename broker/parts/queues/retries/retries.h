@@ -21,9 +21,9 @@ bool broker_retries_of(const struct broker_subscription *subscription, uint64_t 
                        struct broker_retry_status *status);
 // Returns the first entry at or behind `from` that may have such a status; 0: none.
 uint64_t broker_retries_next(const struct broker_subscription *subscription, uint64_t from);
-// The entry has failed in another cluster. Takes `failures`, `cause_code` and `due_ms`, unless it
-// has failed as often here or a consumer has it. Returns false if the stored counts are not read
-// yet.
+// Adopts `failures`, `cause_code` and `due_ms` of an entry that has failed in another cluster,
+// unless it has failed as often here or a consumer has it. Returns false if the stored counts are
+// not read yet.
 bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ordinal,
                           const struct broker_retry_status *status);
 

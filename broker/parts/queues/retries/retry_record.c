@@ -32,7 +32,7 @@ rt_err retry_record_open(struct retry_record_reader *reader, struct rt_bytes rec
     return rt_read_u8(&reader->reader) == VERSION ? RT_OK : RT_EUNSUPPORTED;
 }
 
-// Reads the difference to `base`. Returns false if the result is negative or too large.
+// Reads a difference and adds it to `base`. Returns false if the result is negative or too large.
 static bool difference_read(struct rt_reader *r, int64_t base, int64_t *result) {
     return !ckd_add(result, base, rt_read_signed_varint(r)) && *result >= 0;
 }

@@ -17,16 +17,17 @@ struct retry_record_writer {
     struct retry_state last;
 };
 void retry_record_begin(struct retry_record_writer *writer);
-// The position has no negative part.
+// Neither the ledger nor the entry of the state's position may be negative.
 void retry_record_add(struct retry_record_writer *writer, const struct retry_state *state);
 
 struct retry_record_reader {
     struct rt_reader reader;
     struct retry_state last;
 };
-// RT_EUNSUPPORTED: the record has another version.
+// Fails with RT_EUNSUPPORTED if the record has another version.
 rt_err retry_record_open(struct retry_record_reader *reader, struct rt_bytes record);
-// RT_ENOTFOUND: the record has no more states. RT_ECORRUPT.
+// Fails with RT_ENOTFOUND if the record has no more states, and with RT_ECORRUPT if it is
+// malformed.
 rt_err retry_record_next(struct retry_record_reader *reader, struct retry_state *state);
 
 #endif

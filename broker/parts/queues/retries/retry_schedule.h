@@ -16,7 +16,7 @@ struct retry_schedule {
 // Reads times with commas between them, or the name `rocketmq`. Returns false and leaves the
 // schedule alone if the text is wrong.
 bool retry_schedule_parse(struct rt_bytes text, struct retry_schedule *schedule);
-// Returns the delay after a message has failed so many times. `random` lengthens it by up to
+// Returns the delay after a message has failed `failures` times. `random` lengthens it by up to
 // `jitter_percent`.
 uint64_t retry_schedule_delay_ms(const struct retry_schedule *schedule, uint32_t failures,
                                  uint32_t jitter_percent, uint64_t random);

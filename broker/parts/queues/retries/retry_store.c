@@ -8,7 +8,7 @@
 #include "runtime/log.h"
 #include "runtime/backoff.h"
 
-// A record has up to STATES_MAX changed items, and as many of a snapshot.
+// A record has up to STATES_MAX changed items, plus up to STATES_MAX items of a snapshot.
 enum { STATES_MAX = 8192 };
 // A record costs the replay as much as RECORD_WEIGHT states. A snapshot begins when the log has
 // WEIGHT_SLACK states more than twice the number of items.
@@ -33,7 +33,7 @@ static void run_later(struct retry_store *self) {
     rt_flush_later(self->subscription->topic->loop, &self->run);
 }
 
-// REPLAY. A count never falls, also if a former owner of the topic has written last.
+// REPLAY. A failure count never falls, even if a former owner of the topic has written last.
 
 static void state_replay(struct retry_store *self, const struct retry_state *state) {
     uint64_t ordinal = broker_ordinal_of(spans_of(self), state->position);
@@ -209,8 +209,8 @@ void retry_store_change(struct retry_store *store, uint64_t ordinal) {
 
 // OPENING AND CLOSING
 
-// A log is deleted in the background. This number of the cursor names it, and is stored with the
-// seek, so that the next owner of the topic does not replay it.
+// The cursor number that names a side log made void by a seek. It is stored with the seek, so that
+// the next owner of the topic does not replay the log, which is deleted in the background.
 #define VOID_LOG "geminga.voidRetries"
 
 static bool is_void(const struct broker_subscription *subscription) {

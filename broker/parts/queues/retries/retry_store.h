@@ -13,7 +13,7 @@
 
 struct retry_store;
 struct retry_store_events {
-    // The item is as the log has it: it was just stored, or the replay has ended.
+    // Called when the item matches the log: it was just stored, or the replay has ended.
     void (*settled)(struct retry_store *store, struct retry_item *item);
 };
 
@@ -28,8 +28,8 @@ struct retry_store {
     struct broker_ordinal_set changed, writing;
     bool is_writing;
     uint64_t weight;  // states in the log since the last snapshot began
-    // A snapshot goes on at this ordinal, and will after the record that is being written. 0: none
-    // is under way, or that record ends it.
+    // The ordinal at which a snapshot continues: now, and after the record that is being written. 0
+    // if no snapshot is under way, or that record ends it.
     uint64_t snapshot_next, snapshot_after;
     struct proto_ml_position snapshot_start;  // its first record; ledger -1: not stored yet
     struct retry_trimming *trimming;          // NULL: no snapshot waits for the cursor
@@ -44,7 +44,7 @@ void retry_store_open(struct retry_store *store, struct broker_subscription *sub
 void retry_store_close(struct retry_store *store);
 // Deletes the log of a subscription whose store is not open.
 void retry_store_delete(const struct broker_subscription *subscription);
-// The item of this entry is to be stored.
+// Marks the item of this entry for storing.
 void retry_store_change(struct retry_store *store, uint64_t ordinal);
 
 #endif

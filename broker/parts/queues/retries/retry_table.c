@@ -65,7 +65,7 @@ struct retry_item *retry_table_get(struct retry_table *table, uint64_t ordinal) 
 
 static void heap_compact(struct retry_table *table);
 
-// Later items of the same run move into the gap, unless that would put them before their home.
+// Later items of the same run move into the gap, unless that would put them before their home slot.
 void retry_table_remove(struct retry_table *table, uint64_t ordinal) {
     if (!broker_ordinal_set_remove(&table->known, ordinal)) return;
     if (!table->known.count) return retry_table_clear(table);
@@ -99,7 +99,7 @@ static bool is_current(const struct retry_table *table, const struct retry_due *
     return item->due_ms == due->at_ms && !item->is_unstored && !item->is_dead;
 }
 
-// The heap has room for one more.
+// The heap must have capacity for one more element.
 static void heap_push(struct retry_table *table, struct retry_due due) {
     size_t at = table->heap_count++;
     rt_pqueue_settle(order, table->heap, table->heap_count, at, &due);
@@ -110,7 +110,7 @@ static void heap_drop_first(struct retry_table *table) {
     rt_pqueue_settle(order, table->heap, table->heap_count, 0, &last);
 }
 
-// Removes outdated members, and leaves room for half as many as remain.
+// Removes outdated elements, and leaves spare capacity for half as many as remain.
 static void heap_compact(struct retry_table *table) {
     size_t count = table->heap_count;
     table->heap_count = 0;

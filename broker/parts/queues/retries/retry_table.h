@@ -46,7 +46,7 @@ struct retry_item *retry_table_find(const struct retry_table *table, uint64_t or
 struct retry_item *retry_table_get(struct retry_table *table, uint64_t ordinal);  // adds a new one
 void retry_table_remove(struct retry_table *table, uint64_t ordinal);  // if there is such an item
 
-// Keeps the entry back until its time.
+// Keeps the entry back until it is due.
 void retry_table_schedule(struct retry_table *table, const struct retry_item *item);
 // Returns an entry that is due, and keeps it back no longer. 0: there is none.
 uint64_t retry_table_pop_due(struct retry_table *table, uint64_t now_ms);

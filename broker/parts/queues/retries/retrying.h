@@ -20,7 +20,7 @@ struct retry_suspects {
     struct broker_ordinal_set involved;  // entries that were pending when a connection was lost
     uint32_t window;                     // how many entries the last loss has made suspects
     struct rt_list trials;
-    // It is leaving now, and its only message has killed it; NULL: none.
+    // The consumer that is being removed now because its only message has killed it, or NULL.
     const struct broker_consumer *killed;
 };
 
@@ -51,10 +51,11 @@ static inline bool retrying_keeps_order(const struct retrying *self) {
 void retry_suspects_init(struct retrying *self);
 void retry_suspects_fini(struct retrying *self);
 void retry_suspects_depart(struct retrying *self, struct broker_consumer *consumer);
-// An application has died with the entry, and its consumer goes on for others. Returns true if that
-// is a failure; otherwise the entry is a suspect now.
+// Called when an application has died with the entry while its consumer still serves others.
+// Returns true if that counts as a failure; otherwise the entry becomes a suspect.
 bool retry_suspects_convict(struct retrying *self, const struct broker_returned *returned);
-// A suspect is about to be dispatched. Returns false if it has to wait, and is brought back later.
+// Called before a suspect is dispatched. Returns false if it has to wait; it is then brought back
+// later.
 bool retry_suspects_admit(struct retrying *self, const struct retry_item *item);
 void retry_suspects_sent(struct retrying *self, struct broker_consumer *consumer, uint64_t ordinal);
 // Ends the trials that are over. Runs before each dispatch.
@@ -62,11 +63,13 @@ void retry_suspects_look(struct retrying *self);
 
 // failures.c: counts failures, and brings entries back when they are due
 void retry_failures_init(struct retrying *self);
-// `releases`: the subscription goes on without retries, and gets all entries that were kept back.
+// With `releases`, the subscription goes on without retries, and gets all entries that were kept
+// back.
 void retry_failures_fini(struct retrying *self, bool releases);
-// The entry is no longer pending.
+// Counts a failure of an entry that is no longer pending, and keeps the entry back.
 void retry_fail(struct retrying *self, uint64_t ordinal, enum retry_cause cause);
-// The subscription has new items, which are removed some time after they are acknowledged.
+// Called when the subscription has new items. Arms the sweep, which removes them some time after
+// they are acknowledged.
 void retry_sweep_arm(struct retrying *self);
 void retry_ack_timeout_arm(struct retrying *self);
 const char *retry_cause_name(enum retry_cause cause);

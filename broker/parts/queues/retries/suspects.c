@@ -49,7 +49,8 @@ static void trial_end(struct trial *trial) {
     rt_free(trial);
 }
 
-// Acquittals are not stored: the next owner of the topic tries the entries that are left.
+// Clears the suspicion of an entry. That is not stored: the next owner of the topic tests the
+// remaining entries again.
 static void acquit(struct retrying *self, uint64_t ordinal) {
     struct retry_item *item = retry_table_find(&self->table, ordinal);
     if (item) item->is_suspect = false;

@@ -9,7 +9,7 @@
 
 enum { CLOCKS_MS = 2000 };  // between the configuration store and the local one
 
-// Returns empty bytes if it is not bound.
+// Returns the stored id of the target, or empty bytes if the staging topic is not bound.
 static struct rt_bytes stored_target_id(const struct binding *self) {
     const struct rt_bytes value = managed_ledger_property(self->topic->log, PROPERTY);
     const struct rt_bytes own = rt_bytes_of(self->own_id);
@@ -41,9 +41,9 @@ static int64_t made_ms_of(struct rt_bytes id) {
     return rt_bytes_strip(&id, "made-") && proto_decimal_read(id, &made_ms) ? made_ms : 0;
 }
 
-// A deletion takes the logs of the partitions, and a successor makes its own after its record. If
-// the target's log is still there, only the record of the partitioned topic was lost or made again,
-// as with a new configuration store.
+// Returns whether the target's log has outlived the record of its partitioned topic. A deletion
+// removes the logs of the partitions, and a successor creates its logs after its record. So an
+// older log means that only the record was lost or made again, as with a new configuration store.
 static bool has_outlived_record(const struct binding *self, const char *log_id) {
     const int64_t made_ms = made_ms_of(rt_bytes_of(log_id));
     return !self->found_id.size || made_ms <= made_ms_of(rt_bytes_of(self->own_id)) ||

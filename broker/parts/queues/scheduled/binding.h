@@ -14,7 +14,7 @@ enum binding_state {
     BINDING_GONE      // the target was deleted, and may have a successor. This state is final
 };
 
-// Zeroed but for `changed`.
+// Zero-initialized, except for `changed`.
 struct binding {
     void (*changed)(struct binding *binding);  // after each look
     enum binding_state state;
@@ -32,7 +32,8 @@ struct binding {
 };
 
 void binding_init(struct binding *binding, struct broker_topic *topic);
-// Asks the metadata service, unless a look is under way. An error leaves the state as it is.
+// Looks the target up in the metadata service, unless a lookup is under way. An error leaves the
+// state as it is.
 void binding_look(struct binding *binding);
 void binding_close(struct binding *binding);  // `changed` is not called any more
 void binding_fini(struct binding *binding);

@@ -1,5 +1,5 @@
-// The row of scheduled messages. A sweeper puts the entries of the staging topic's subscription
-// into the index of delays, and a transfer takes them out when they are due.
+// The feature for scheduled messages. A sweeper puts the entries of the staging topic's
+// subscription into the index of delays, and a transfer takes them out when they are due.
 #include "broker/parts/queues/scheduled/scheduled.h"
 
 #include <inttypes.h>
@@ -110,7 +110,7 @@ static void recipient_lost(struct broker_delay_recipient *recipient) {
     if (self->sweeper) scan_begin(self);
 }
 
-// The sweeper passes entries that are damaged or lost. They may have been repaired since.
+// Rewinds the sweeper if it has skipped damaged or lost entries, since they may have been repaired.
 static void unread_retry(struct scheduled *self) {
     uint64_t known = self->delaying->index.later.count + queue_transfer_count(self->transfer) +
                      queue_sweeper_unexamined(self->sweeper);
@@ -121,8 +121,8 @@ static void unread_retry(struct scheduled *self) {
 
 // MOVING
 
-// Each round stores the acknowledgements behind the oldest waiting message, so rounds are rarer if
-// those are many.
+// Returns the next due entry. Each round stores the acknowledgements after the oldest waiting
+// message, so rounds are rarer if there are many of those.
 static uint64_t move_next(struct queue_transfer_owner *owner) {
     const struct scheduled *self = rt_container_of(owner, struct scheduled, moving);
     if (self->scan_end) return 0;
@@ -193,7 +193,8 @@ static void staging_delete(struct scheduled *self, const char *why) {
     broker_topic_end(topic, &deletion->ending, true);
 }
 
-// If a restored cluster lacks the target, nothing shows that it was deleted, so its messages stay.
+// Returns whether the staging topic is empty and its target has been missing for RECHECK_S.
+// Messages are kept, since a restored cluster may lack a target that was never deleted.
 static bool is_missing_for_good(struct scheduled *self) {
     const struct broker_topic *topic = self->part.topic;
     const uint64_t now_ns = rt_loop_now(topic->loop);
@@ -209,7 +210,7 @@ static bool is_missing_for_good(struct scheduled *self) {
 
 // STEPS
 
-// After a failure the next look at the target leads to another attempt.
+// After a failure the next lookup of the target leads to another attempt.
 static void on_subscribed(struct broker_wait *wait, rt_err err) {
     struct scheduled *self = rt_container_of(wait, struct scheduled, subscribing);
     self->is_subscribing = false;
@@ -248,7 +249,7 @@ static void poll_fire(struct rt_timer *timer) {
     run_later(rt_container_of(timer, struct scheduled, poll));
 }
 
-// The target must not be deleted as unused while messages wait for it.
+// Visits the target while messages wait for it, so that it is not deleted as unused.
 static void look_fire(struct rt_timer *timer) {
     struct scheduled *self = rt_container_of(timer, struct scheduled, look);
     if (self->transfer && broker_scheduled_count(self->part.topic))
@@ -344,7 +345,7 @@ static void destroy(struct broker_part *part) {
     rt_free(self);
 }
 
-// WHAT THE CORE ASKS
+// HOOKS THAT THE CORE CALLS
 
 static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
@@ -356,7 +357,8 @@ static bool reject_producer(const struct broker_topic *topic,
     return true;
 }
 
-// The subscription keeps each message, also at a broker that does not know staging topics.
+// Producers wait until the topic is bound and has its subscription, which retains each message even
+// at a broker that does not know staging topics.
 static bool is_producer_ready(struct broker_part *part, const struct broker_producer *producer) {
     const struct scheduled *self = scheduled_of_part(part);
     return producer->is_replicator ||

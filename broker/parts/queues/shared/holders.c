@@ -55,7 +55,8 @@ static void mark(struct managed_cursor *cursor) {
     rt_free(numbers);
 }
 
-// The mark is stored a moment after the first letter, so the usual name counts without it.
+// The cursor is marked a moment after the first letter is stored, so the usual name counts even
+// without the mark.
 bool queue_holds_letters(const struct broker_subscription *subscription) {
     return subscription->cursor && (is_marked(subscription->cursor) ||
                                     rt_bytes_equal(rt_bytes_of(subscription->name),
@@ -80,7 +81,8 @@ static void before_producer_add(struct broker_topic *topic,
     if (topic->settings.replicates) broker_subscription_replicate_again(holder);
 }
 
-// The target may hold letters that an earlier release has stored without their origin.
+// Stores the topic as an origin of its dead-letter topic, which may hold letters that an earlier
+// release has stored without their origin.
 static void route_note(const struct broker_topic *topic) {
     struct rt_buf target = {0};
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
@@ -93,7 +95,8 @@ static void route_note(const struct broker_topic *topic) {
     rt_buf_fini(&target);
 }
 
-// Other clusters get the letters, and would not keep them without the subscription.
+// Replicates the subscriptions that hold dead letters: other clusters get the letters, and would
+// not retain them otherwise.
 static void on_settings_change(struct broker_topic *topic) {
     route_note(topic);
     struct broker_subscription *each = topic->settings.replicates ? topic->subscriptions : NULL;
@@ -102,8 +105,9 @@ static void on_settings_change(struct broker_topic *topic) {
     }
 }
 
-// The subscription may have been deleted since the mover's request has created it. A reader with
-// its name keeps that request from creating it, and holds nothing.
+// Rejects a mover whose holding subscription is missing or not durable. It may have been deleted
+// since the mover's request created it, or a reader with its name, which retains nothing, may have
+// prevented its creation.
 static bool reject_producer(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
@@ -118,19 +122,21 @@ static bool reject_producer(const struct broker_topic *topic,
     return true;
 }
 
-// Entries that are under way get no receipt, so the mover sends them again.
+// If a mover's subscription is deleted, entries in flight get no receipt, so the mover sends them
+// again.
 static void before_subscription_close(struct broker_subscription *subscription, bool deletes) {
     if (!subscription->cursor) return;
     queue_parking_close(subscription);
     if (deletes && has_mover(subscription)) broker_admission_close(subscription->topic);
 }
 
-// An entry that is delivered again may become a dead letter again, or none.
+// Removes the dead-letter plans, since an entry that is delivered again may or may not become a
+// dead letter again.
 static void on_cursor_reset(struct broker_subscription *subscription) {
     queue_plans_remove(subscription->cursor);
 }
 
-// A topic has this part once a message was parked.
+// A topic has this feature once a message was parked.
 
 static bool get_blocked_reason(const struct broker_part *part,
                                const struct broker_subscription *subscription,

@@ -58,7 +58,7 @@ struct queue_mover {
     struct rt_list *sent;    // flights up to this one are sent or over; may be the list's head
     size_t window_count, window_bytes;
     unsigned in_flight;
-    // Begins with 1 for each producer and grows with each receipt. So the entries in front of a
+    // Starts at 1 for each producer and grows with each receipt, so that the entries before a
     // refused one are not stored again and again.
     unsigned in_flight_max;
     uint64_t progress_ns;         // when the mover got work, or the last receipt
@@ -98,7 +98,7 @@ static bool has_moves(const struct queue_mover *self) {
 
 // THE WINDOW
 
-// Takes the first waiting move into the window. `entry` NULL: it is gone.
+// Takes the first waiting move into the window. `entry` is NULL if the source entry is gone.
 static void flight_add(struct queue_mover *self, const struct managed_entry *entry) {
     struct flight *flight = RT_NEW(struct flight);
     flight->mover = self;
@@ -168,8 +168,8 @@ static void on_read(struct managed_read *read, rt_err err) {
     broker_topic_drop(self->link.topic);
 }
 
-// A read begins with the first waiting move, so that it advances, and takes later ones along that
-// lie behind it.
+// Collects the ordinals of the next read: the first waiting move, so that the mover advances, and
+// further moves that come after it in the log.
 static unsigned ordinals_collect(const struct queue_mover *self, uint64_t ordinals[READ_COUNT]) {
     unsigned count = 0, looked = 0;
     for (struct rt_list *node = self->waiting.next; node != &self->waiting && looked < READ_COUNT;
@@ -282,7 +282,8 @@ static uint32_t partition_of(const struct queue_mover *self, const struct queue_
     return (uint32_t)(move->number % count);
 }
 
-// It waits for the receipts of the entries before, which a failure would send again.
+// Fails the link because of an entry that cannot be sent. Waits for the receipts of earlier entries
+// first, since the failure would send them again.
 static void unsendable_report(struct queue_mover *self, const struct flight *flight,
                               const char *why) {
     char text[sizeof(self->link.trouble)];
@@ -369,8 +370,9 @@ static const char *copy_send(struct queue_mover *self, struct flight *flight,
     return result ? client_result_text(result) : NULL;
 }
 
-// A producer learns of added partitions only after a minute. So it is opened again, once for all
-// flights of the window, when a move names a partition that it lacks.
+// Returns whether the producer must be reopened because a move names a partition that it lacks; it
+// would learn of added partitions only after a minute. That is done once for all flights of the
+// window.
 static bool needs_recount(struct queue_mover *self, const struct flight *flight) {
     const uint32_t count = client_producer_partitions(self->link.producer);
     if (!flight->move->ignores_key || !count || flight->move->number < count ||

@@ -20,7 +20,7 @@
 #include "broker/topic/topic.h"
 #include "client/producer.h"
 
-// The names of all movers as producers begin so.
+// The prefix of the producer name of every mover.
 #define QUEUE_MOVER_PREFIX "geminga.mover."
 #define QUEUE_MOVER_OF_LETTERS "dead-letters"  // the purpose of movers of dead letters
 #define QUEUE_MOVER_OF_HALVES "half"           // of committed half messages
@@ -40,8 +40,8 @@ struct queue_move {
     uint64_t number;
     bool ignores_key;  // the number always selects it; `prepare` may set both
     // With `deduplicates`: a position in the source topic that names this move, such as that of a
-    // verdict. It must ascend from move to move, also after the topic was loaded again, but all
-    // chunks of a message have the same one. A transfer gives its series and a sequence id instead.
+    // verdict. It must ascend from move to move, even across reloads of the topic, but all chunks
+    // of a message have the same one. A transfer gives its series and a sequence id instead.
     struct proto_ml_position order;
     bool may_be_stored;  // by a former owner of the topic. The mover sets it when it sends the move
     struct rt_list link;  // private
@@ -56,19 +56,20 @@ struct queue_routing {
 
 // Embedded in the owner's state. The functions may add moves; `moved` may also close the mover.
 struct queue_mover_owner {
-    // The entry is about to be sent, perhaps not for the first time. Fills `edit`, which is zero,
-    // with texts that lie in `arena` or outlast the call. Returns false if the move is not wanted
-    // any more: it completes with RT_ECANCELED.
+    // Called before the entry is sent, perhaps not for the first time. Fills the zeroed `edit` with
+    // texts that lie in `arena` or outlast the call. Returns false if the move is not wanted any
+    // more; it then completes with RT_ECANCELED.
     bool (*prepare)(struct queue_mover_owner *owner, struct queue_move *move,
                     const struct managed_entry *entry, struct rt_arena *arena,
                     struct queue_move_edit *edit);
-    // RT_OK: the target has stored the copy at `id`, whose ledger is -1 if the target had it
-    // before. RT_ENOTFOUND: the source entry was trimmed, or is lost with the operator's
-    // permission.
+    // Called when a move ends. With RT_OK the target has stored the copy at `id`, whose ledger is
+    // -1 if the target had it before. RT_ENOTFOUND means that the source entry was trimmed, or is
+    // lost with the operator's permission.
     void (*moved)(struct queue_mover_owner *owner, struct queue_move *move, rt_err err,
                   const struct client_id *id);
-    // With `deduplicates`: the next move needs another routing, and all earlier ones are complete.
-    // The owner stores that, and then calls queue_mover_route. NULL: it applies at once.
+    // With `deduplicates`: called when the next move needs another routing and all earlier moves
+    // are complete. The owner stores the routing, and then calls queue_mover_route. If NULL, the
+    // routing applies at once.
     void (*reroute)(struct queue_mover_owner *owner, struct queue_routing routing);
 };
 
@@ -77,21 +78,22 @@ struct queue_mover_options {
     // A full name, which may be that of a partitioned topic. The mover writes with the broker's
     // rights: a name from a setting has to pass queue_target_objection (mover_targets.h) first.
     struct rt_bytes target;
-    // NULL, or the target is a partition or a topic without partitions, and has this id
+    // If not NULL, the target is a partition or a topic without partitions, and has this id
     // (topic_id.h). Then the mover creates no topic, and writes to no other one of that name.
     const char *target_id;
     // Part of the producer's name, such as "half". With `deduplicates` it has to stay the same.
     const char *purpose;
-    // Is created at the target's oldest entry before anything is written; empty: none.
+    // A subscription that is created at the target's oldest entry before anything is written; empty
+    // for none.
     struct rt_bytes subscription;
     enum client_hashing hashing;  // of keys, for a partitioned target
     // If the target deduplicates the mover, it stores a move only once (queue_move.order). Batches
     // need `uses_mark`. The owner calls managed_ledger_date_new_ledgers when the topic is
     // loaded, since a restored cluster uses positions again.
     bool deduplicates;
-    // With `deduplicates`: copies keep their producer and sequence id, and have the mover's in a
-    // mark (dedup/move_mark.h), so batches count, too. A target that had partitions may be created
-    // without them.
+    // With `deduplicates`: copies keep their producer and sequence id, and carry the mover's in a
+    // mark (dedup/move_mark.h), so batches are deduplicated, too. A target that had partitions may
+    // be created without them.
     bool uses_mark;
     struct queue_routing routing;  // with `deduplicates`: the last one that the owner has stored
 };
@@ -101,7 +103,7 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
                                     struct queue_mover_owner *owner);
 // The caller has set the public members of `move`. Any number of moves may wait.
 void queue_mover_add(struct queue_mover *mover, struct queue_move *move);
-// After `reroute`, or while the mover has no moves.
+// Sets the routing. Call it after `reroute`, or while the mover has no moves.
 void queue_mover_route(struct queue_mover *mover, struct queue_routing routing);
 // Connects to the target for a moment, even without moves. For a mover of delays that keeps the
 // target from being deleted as unused.
@@ -110,8 +112,8 @@ void queue_mover_visit(struct queue_mover *mover);
 // frees itself later. Required before the topic ends; only a read under way delays the topic.
 void queue_mover_close(struct queue_mover *mover);
 
-// Has the topic stored as an origin of `target` (broker/auth/origin_notes.h), and returns whether
-// it is one already. A mover of dead letters does that before its first letter.
+// Requests that the topic be stored as an origin of `target` (broker/auth/origin_notes.h), and
+// returns whether it is one already. A mover of dead letters does that before its first letter.
 bool queue_origins_note(const struct broker_topic *topic, struct rt_bytes target);
 
 const char *queue_mover_target(const struct queue_mover *mover);

@@ -22,8 +22,8 @@ enum { PROPERTIES_MAX = 6 };
 
 static const char default_subscription[] = "dead-letters";
 
-// What the instances of one subscription share. An entry can expire after its last retry, and must
-// not become two letters.
+// What all queue_dead_letters instances of one subscription share. An entry can expire after its
+// last retry, and must not become two letters.
 struct outbox {
     struct broker_note note;
     struct broker_subscription *subscription;
@@ -65,8 +65,9 @@ static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
     }
 }
 
-// An entry of an earlier plan may have no instance yet. Retries know all their entries from the
-// start, while expiry finds them one by one.
+// Returns why an entry becomes a dead letter. The default is "expired": an entry of an earlier plan
+// may have no instance yet, and only expiry finds its entries one by one, while retries know all
+// theirs from the start.
 static struct queue_letter_cause cause_of(const struct outbox *self, uint64_t ordinal) {
     struct queue_letter_cause cause = {.reason = "expired"};
     rt_list_each (node, &self->instances) {
@@ -80,7 +81,8 @@ static struct proto_pulsar_property property(const char *name, const char *value
     return (struct proto_pulsar_property){rt_bytes_of(name), rt_bytes_of(value)};
 }
 
-// Whether a Deny of Read on another topic may hold for this one, beyond what its name shows.
+// Returns whether the topic has origins that its name does not show, whose Deny of Read may also
+// apply to it.
 static bool has_origins(const struct broker_topic *topic) {
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
     const struct broker_origins *origins = NULL;
@@ -275,7 +277,7 @@ uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters) {
 
 void queue_dead_letters_stats(const struct queue_dead_letters *letters,
                               struct broker_feature_stats *stats) {
-    // The first instance counts for all.
+    // Only the first instance reports the shared counters.
     const struct outbox *self =
         letters && letters->outbox->instances.next == &letters->link ? letters->outbox : NULL;
     uint64_t failures =

@@ -24,18 +24,18 @@ struct queue_letter_cause {
     uint32_t attempts;
 };
 
-// Embedded in the row's state of the subscription. The functions must not close the instance.
+// Embedded in the feature's state of the subscription. The callbacks must not close the instance.
 struct queue_dead_letters_owner {
-    // Asked when a copy is made, also for entries of other instances. Sets the cause if the row has
-    // given the entry up. NULL: its entries have expired.
+    // Called when a copy is made, also for entries of other instances. Sets the cause if this
+    // feature has given the entry up. If NULL, the feature's entries count as expired.
     void (*cause)(struct queue_dead_letters_owner *owner, uint64_t ordinal,
                   struct queue_letter_cause *cause);
-    // An entry of any instance is acknowledged: after its copy, or because it was acknowledged,
-    // skipped or trimmed before.
+    // Called when an entry of any instance is acknowledged: after its copy, or because it was
+    // acknowledged, skipped or trimmed before.
     void (*ended)(struct queue_dead_letters_owner *owner, uint64_t ordinal);
 };
 
-// Make it when the first entry is to be added.
+// Creates an instance. Call it when the first entry is to be added.
 struct queue_dead_letters *queue_dead_letters_new(struct broker_subscription *subscription,
                                                   struct queue_dead_letters_owner *owner);
 // Forgets the entries, which stay unacknowledged. To be called when the subscription is reset
@@ -48,7 +48,8 @@ void queue_dead_letters_configure(struct queue_dead_letters *letters);
 // The entry must not be pending at a consumer. Lower ordinals are copied first. Does nothing if the
 // instance has the entry.
 void queue_dead_letters_add(struct queue_dead_letters *letters, uint64_t ordinal);
-// The row keeps these entries from consumers, in `is_entry_withheld`. NULL has none.
+// Returns whether the instance has the entry; false for NULL. The feature keeps such entries from
+// consumers, in `is_entry_withheld`.
 bool queue_dead_letters_have(const struct queue_dead_letters *letters, uint64_t ordinal);
 // Whether any instance of the subscription has the entry.
 bool queue_dead_letters_await(const struct broker_subscription *subscription, uint64_t ordinal);
@@ -62,7 +63,7 @@ void queue_dead_letters_stats(const struct queue_dead_letters *letters,
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
                                 struct broker_blocked_reason *why);
 
-// Fills in what makes the copy of the entry a dead letter of the subscription.
+// Fills `edit` with the changes that make the entry's copy a dead letter of the subscription.
 void queue_dead_letter_edit(const struct broker_subscription *subscription,
                             const struct managed_entry *entry, struct queue_letter_cause cause,
                             struct rt_arena *arena, struct queue_move_edit *edit);

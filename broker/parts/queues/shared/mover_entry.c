@@ -7,7 +7,7 @@
 #include "broker/topic/pieces.h"
 #include "runtime/mem.h"
 
-// A batch that would be larger with the new properties keeps its old properties.
+// A batch that would exceed this size with the new properties keeps its old ones.
 enum { BATCH_BYTES_MAX = 4 << 20 };
 enum { TOTAL_CHUNK_SIZE = 28 };  // field of MessageMetadata
 
@@ -48,7 +48,8 @@ static bool is_replaced(const struct queue_move_edit *edit, struct rt_bytes name
     return false;
 }
 
-// Returns the encoded field of a message in a batch that has its exact headers; empty: none.
+// Returns the encoded field with the exact headers of a message in a batch, or empty bytes if it
+// has none.
 static struct rt_bytes headers_field(struct rt_bytes encoded) {
     struct rt_reader head = rt_reader_over(encoded);
     const uint32_t size = rt_read_be32(&head);
@@ -156,7 +157,8 @@ static struct rt_bytes chunk_cut(struct new_fields *fields, struct rt_bytes payl
     return RT_BYTES(payload.data + begin, end - begin);
 }
 
-// A target that splits a batch would count the sequence ids within it, so batches are not numbered.
+// Returns whether the copy gets the mover's producer name and sequence id. Batches do not, because
+// a target that splits a batch would count the sequence ids within it.
 static bool replaces_producer(const struct queue_move_stamp *stamp,
                               const struct broker_entry_facts *facts) {
     return stamp->producer.size && !stamp->is_mark && !facts->is_batch;
@@ -181,7 +183,8 @@ static void stamp_set(struct new_fields *fields, const struct queue_move_stamp *
     fields->replaced |= BROKER_METADATA_BIT(PROTO_METADATA_HIGHEST_SEQUENCE_ID);
 }
 
-// A topic takes the name of one of the broker's own producers only from that producer.
+// Prefixes the name of one of the broker's own producers, since a topic accepts such a name only
+// from that producer.
 static void own_producer_replace(struct new_fields *fields, struct rt_bytes producer) {
     struct rt_buf name = {0};
     if (!broker_label_is_own(producer)) return;
@@ -191,9 +194,9 @@ static void own_producer_replace(struct new_fields *fields, struct rt_bytes prod
     rt_buf_fini(&name);
 }
 
-// The other pieces of a split batch are not beside the copy, so it is no piece. Nor has a Kafka
-// producer sent it, and the headers of that would hide the new properties. The mark of an
-// earlier move is void.
+// Copies the metadata without the fields that do not apply to the copy: the mark of a split batch's
+// piece, the mark of a Kafka producer, the mark of an earlier move, and, unless `keeps_headers`,
+// Kafka's headers, which would hide the new properties.
 static rt_err unmarked_write(struct rt_bytes metadata, bool keeps_headers, struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
@@ -223,7 +226,7 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
                                             BROKER_METADATA_BIT(PROTO_METADATA_TXN_LEAST) |
                                             BROKER_METADATA_BIT(PROTO_METADATA_TXN_MOST)};
     struct rt_buf payload = {0}, metadata = {0};
-    // The new checksum would hide damage.
+    // Verifies the old checksum first, since the copy's new checksum would hide damage.
     if (!proto_pulsar_entry_is_intact(&parts)) return RT_ECORRUPT;
     size_t plain_size = facts->is_batch ? batch_edit(parts.message, edit, &payload) : 0;
     if (plain_size) {

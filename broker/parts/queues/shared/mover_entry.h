@@ -17,7 +17,8 @@ struct queue_move_edit {
     uint32_t kept_index;
     // Headers that properties cannot express stay, and Kafka's readers get them instead.
     bool keeps_headers;
-    // With a count above 1 the copy is one of so many chunks of an entry with a single message.
+    // With `count` above 1, an entry with a single message is cut into that many chunks, and the
+    // copy is one of them.
     struct {
         const char *uuid;
         uint32_t index, count;
@@ -34,7 +35,8 @@ struct queue_move_stamp {
     bool is_mark;  // both go into a mark, and the copy keeps its producer and sequence id
 };
 
-// Appends the copy, with its checksum. RT_ECORRUPT: the checksum of the entry is wrong.
+// Appends the copy, with its checksum. Fails with RT_ECORRUPT if the checksum of the entry is
+// wrong.
 rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queue_move_edit *edit,
                        const struct queue_move_stamp *stamp, struct rt_buf *out);
 

@@ -16,7 +16,8 @@
 enum mover_link_state { MOVER_CLOSED, MOVER_OPENING, MOVER_OPEN, MOVER_CLOSING };
 
 // With deduplication each ledger of the source has a producer name of its own, whose sequence ids
-// are the entry ids. The date tells it from a ledger with the same id before a restore.
+// are the entry ids. `ledger_ms` distinguishes the ledger from one that had the same id before a
+// restore.
 struct mover_series {
     int64_t ledger;
     uint64_t ledger_ms;
@@ -35,7 +36,7 @@ struct mover_link {
     const char *target, *purpose;
     const char *subscription, *target_id;  // NULL: none
     bool deduplicates, uses_mark;
-    // Sending may be possible now, or the link is over after mover_link_end.
+    // Called when sending may have become possible, or the link has closed after mover_link_end.
     void (*changed)(struct mover_link *link);
 
     enum mover_link_state state;
@@ -65,9 +66,9 @@ void mover_link_open(struct mover_link *link, struct mover_series series);
 // Closes the producer. Its entries fail before these calls return.
 void mover_link_close(struct mover_link *link);
 void mover_link_fail(struct mover_link *link, const char *why);
-// The target has stored an entry, or nothing is left to send.
+// Called when the target has stored an entry, or nothing is left to send.
 void mover_link_recover(struct mover_link *link);
-// Closes it for good. mover_link_fini may follow once the state is MOVER_CLOSED.
+// Closes the link for good. mover_link_fini may follow once the state is MOVER_CLOSED.
 void mover_link_end(struct mover_link *link);
 void mover_link_fini(struct mover_link *link);
 

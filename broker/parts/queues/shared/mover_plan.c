@@ -6,7 +6,8 @@
 
 #define PREFIX "geminga.moving."
 
-// Returns false if the number is no plan. `body` is what lies between the prefix and the key.
+// Splits the name of a cursor number into `body`, which follows the prefix, and `key`. Returns
+// false if the number is no plan.
 static bool name_split(struct rt_bytes name, struct rt_bytes *body, struct rt_bytes *key) {
     if (!rt_bytes_starts_with(name, RT_BYTES_LITERAL(PREFIX))) return false;
     name = rt_bytes_skip(name, strlen(PREFIX));
@@ -92,7 +93,8 @@ static void name_print(const char *key, const struct queue_plan *plan, struct rt
     rt_buf_print(name, " %s", key);
 }
 
-// `key` NULL: replaces all plans. `plan` NULL: by none.
+// Replaces the plan with this key, or all plans if `key` is NULL. If `plan` is NULL, they are only
+// removed.
 static void plans_replace(struct managed_cursor *cursor, const char *key,
                           const struct proto_ml_number *plan) {
     size_t count = 0, kept = 0;

@@ -32,7 +32,7 @@ struct queue_transfer {
     struct queue_mover_owner events;
     struct broker_ordinal_set waiting;
     struct round *round;  // NULL: none
-    // For the next plan of its own.
+    // For the next plan that this transfer makes.
     int64_t series, sequence;
     struct queue_routing routing;
     struct storing *storing;  // NULL: the cursor is not being flushed
@@ -117,7 +117,8 @@ static void round_free(struct round *round) {
     rt_free(round);
 }
 
-// The cursor keeps the first `kept` entries of the plan, unless it has another plan by now.
+// Ends the round. The cursor keeps the first `kept` entries of the plan, unless it has another plan
+// by now.
 static void round_end(struct queue_transfer *self, unsigned kept) {
     const struct broker_subscription *subscription = subscription_of(self);
     struct queue_plan *plan = &self->round->plan;

@@ -20,8 +20,8 @@ struct queue_transfer_owner {
     // As `prepare` of a mover's owner.
     void (*prepare)(struct queue_transfer_owner *owner, const struct managed_entry *entry,
                     struct rt_arena *arena, struct queue_move_edit *edit);
-    // The entry is acknowledged. `id`: of its copy, as for `moved`. NULL: there is none, because
-    // the entry was acknowledged, skipped or trimmed before.
+    // Called when the entry is acknowledged. `id` is that of its copy, as for `moved`, or NULL if
+    // there is none because the entry was acknowledged, skipped or trimmed before.
     void (*ended)(struct queue_transfer_owner *owner, uint64_t ordinal, const struct client_id *id);
     // In place of queue_transfer_add: returns the next entry, and entries are moved in this order.
     // After a result of 0 the owner calls queue_transfer_wake when it has more. May be NULL.
@@ -41,7 +41,7 @@ struct queue_transfer *queue_transfer_new(struct broker_topic *topic,
                                           struct queue_transfer_owner *owner);
 // Lower ordinals are moved first. Waiting entries cost little, so there may be millions.
 void queue_transfer_add(struct queue_transfer *transfer, uint64_t ordinal);
-// The owner's `next` has entries. A stored plan is completed even if it has none.
+// Called when the owner's `next` has entries. A stored plan is completed even if `next` has none.
 void queue_transfer_wake(struct queue_transfer *transfer);
 void queue_transfer_visit(struct queue_transfer *transfer);  // as queue_mover_visit
 // Forgets the entries, which stay unacknowledged. Sent entries stay in the stored plan.

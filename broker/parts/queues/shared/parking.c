@@ -14,7 +14,8 @@
 
 enum { REVIEW_MS = 1000, ADDED_BYTES = 2048 };
 
-// The key of the note. That of `holders` is taken by the subscription's other dead letters.
+// The key of the feature state. The key of `holders` is taken by the subscription's other dead
+// letters.
 static const struct broker_part_kind note_key = {.name = "parking"};
 
 struct parking {
@@ -33,7 +34,8 @@ static struct parking *parking_of(const struct broker_subscription *subscription
     return note ? rt_container_of(note, struct parking, note) : NULL;
 }
 
-// The subscription of a queue has no settings, but its topic has.
+// Returns the subscription whose settings apply, or NULL for that of a queue, where only the topic
+// has settings.
 static const struct broker_subscription *with_settings(const struct broker_subscription *own) {
     return broker_subscription_is_queue(own) ? NULL : own;
 }
@@ -67,7 +69,8 @@ static bool is_chunk_of(struct queue_park *park, const struct broker_entry_facts
     return memcmp(&park->key, &chunk.key, sizeof(chunk.key)) == 0;
 }
 
-// Each piece has all the metadata, for which half of an entry is left.
+// Cuts a message that would be too large into chunks. Each chunk repeats all the metadata, for
+// which half of the maximum size is reserved.
 static void piece_choose(const struct broker_topic *topic, struct queue_park *park,
                          const struct managed_entry *entry, const struct broker_entry_facts *facts,
                          struct rt_arena *arena, struct queue_move_edit *edit) {

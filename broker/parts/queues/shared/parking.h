@@ -18,8 +18,8 @@ struct queue_park {
     struct rt_slice entry;  // in place of both: an entry that the log lacks. The user holds it
     uint32_t index;         // in its batch
     struct queue_letter_cause cause;
-    // RT_OK: the copy is stored, or none is needed any more. RT_ECLOSED: parking was stopped, and
-    // this runs within that call. It must not call this module.
+    // Called with RT_OK when the copy is stored or no longer needed, or with RT_ECLOSED from within
+    // the call that stops parking. It must not call this module.
     void (*done)(struct queue_park *park, rt_err err);
 
     struct rt_list link;  // private from here on
@@ -29,14 +29,15 @@ struct queue_park {
     bool seeks_key;
 };
 
-// False: `queue.undeliverable` says that such messages are dropped.
+// Returns false if `queue.undeliverable` says that undeliverable messages are dropped.
 bool queue_parking_is_wanted(const struct broker_subscription *subscription);
 // Any number of messages may wait, for as long as their topic refuses them.
 void queue_parking_add(struct broker_subscription *subscription, struct queue_park *park);
 // Ends all parks. Required before the user leaves the subscription.
 void queue_parking_stop(struct broker_subscription *subscription);
 
-// The hooks `before_subscription_close`, `add_stats` and `get_blocked_reason` of the row `holders`.
+// The hooks `before_subscription_close`, `add_stats` and `get_blocked_reason` of the feature
+// `holders`.
 void queue_parking_close(struct broker_subscription *subscription);
 void queue_parking_stats(const struct broker_subscription *subscription,
                          struct broker_feature_stats *stats);

@@ -16,7 +16,7 @@ struct broker_name;
 struct broker_subscription;
 struct broker_topic;
 
-// Where a setting may stand. Topics inherit those of their namespace.
+// The levels at which a setting may be set. Topics inherit the settings of their namespace.
 enum broker_queue_level {
     BROKER_QUEUE_OF_TOPICS = 1,
     BROKER_QUEUE_OF_SUBSCRIPTIONS = 2,
@@ -141,8 +141,8 @@ uint64_t broker_queue_time_ms(const struct broker_topic *topic,
                               const struct broker_subscription *subscription,
                               enum broker_queue_key key, uint64_t fallback_ms);
 
-// Check what a user wants to store. Empty values and properties that are no setting pass.
-// RT_EINVAL: `why` names the property, and does not quote its value.
+// These check what a user wants to store. Empty values and properties that are no setting pass.
+// They fail with RT_EINVAL; then `why` names the property, and does not quote its value.
 rt_err broker_queue_property_check(struct rt_bytes property, struct rt_bytes value,
                                    enum broker_queue_level level, struct rt_why *why);
 // `owner` is the topic, or has only tenant and namespace. It decides which topics may be named.

@@ -10,7 +10,8 @@ bool broker_queue_number_parse(struct rt_bytes text, uint64_t *number);  // at m
 // Milliseconds, or a number with one of the units ms, s, m, h, d. At most 100 years.
 bool broker_queue_time_parse(struct rt_bytes text, uint64_t *ms);
 
-// Checks for the table of settings. RT_EINVAL: `why` says what is expected, without the value.
+// Checks for the table of settings. They fail with RT_EINVAL; then `why` says what is expected,
+// without the value.
 typedef rt_err broker_queue_check_fn(struct rt_bytes text, struct rt_why *why);
 rt_err broker_queue_flag_check(struct rt_bytes text, struct rt_why *why);
 rt_err broker_queue_number_check(struct rt_bytes text, struct rt_why *why);

@@ -5,10 +5,10 @@
 
 #include "runtime/bytes.h"
 
-// `producer` may be the name from an earlier sending back.
+// `producer` may already be such a name, if the message was sent back before.
 void queue_sent_back_name_print(struct rt_bytes producer, const char *topic, struct rt_buf *out);
 bool queue_sent_back_name_is_of(struct rt_bytes producer, struct rt_bytes topic);
-// Returns FIRST, or any other name as it is.
+// Returns the part FIRST of a sent-back name, or any other name as it is.
 struct rt_bytes queue_first_producer(struct rt_bytes producer);
 
 #endif

@@ -41,9 +41,9 @@ static void step_fail(struct broker_side_log *self, rt_err err, const char *step
     cursors_release(self, err);
 }
 
-// THE TOPIC'S PROPERTY is stored before the log is created, and removed after the log is deleted.
-// So no log is ever without it. Its value is new for each log: a log that other software has left
-// behind is not taken for that of a new topic with the same name.
+// THE TOPIC'S PROPERTY is stored before the log is created, and removed after the log is deleted,
+// so every log has one. Its value is new for each log, so a log that other software has left behind
+// is not mistaken for that of a new topic with the same name.
 
 static void on_property(struct managed_op *op, rt_err err) {
     struct broker_side_log *self = rt_container_of(op, struct broker_side_log, op);
@@ -124,7 +124,7 @@ static void ledger_open_start(struct broker_side_log *self) {
     rt_buf_fini(&path);
 }
 
-// Starts the next step that gives the use an open managed ledger.
+// Starts the next step towards an open managed ledger for this use.
 static void ledger_get(struct broker_side_log *self) {
     if (self->is_damaged || !stored_id(self).size) return property_store(self, false);
     ledger_open_start(self);

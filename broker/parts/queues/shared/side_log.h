@@ -31,8 +31,8 @@ struct broker_side_log_options {
     void *context;  // for the two callbacks
     // Gets each stored record in order, before `ready`. NULL: nothing is replayed.
     void (*record)(void *context, struct proto_ml_position position, struct rt_bytes record);
-    // The replay has ended, or the log does not exist yet. Called once. `has_gaps`: damaged or lost
-    // records were left out. May be NULL.
+    // Called once, when the replay has ended or the log does not exist yet. `has_gaps` means that
+    // damaged or lost records were left out. May be NULL.
     void (*ready)(void *context, bool has_gaps);
     // Records are deleted some time after they have this age, or this many bytes of newer records
     // behind them. 0: no such limit.
@@ -45,8 +45,8 @@ struct broker_side_log_options {
 bool broker_side_log_exists(const struct broker_topic *topic, struct broker_side_log_name name);
 // Returns a number that tells the log from an earlier one with its name. 0: it was not created.
 int64_t broker_side_log_id(const struct broker_topic *topic, struct broker_side_log_name name);
-// Opens a log that the feature has not open already. Copies name and options. Loading of the topic
-// does not wait for it.
+// Opens a log that the feature does not have open already. Copies name and options. Loading of the
+// topic does not wait for it.
 struct broker_side_log *broker_side_log_open(struct broker_topic *topic,
                                              struct broker_side_log_name name,
                                              const struct broker_side_log_options *options);
@@ -55,8 +55,8 @@ struct broker_side_log *broker_side_log_open(struct broker_topic *topic,
 // `before_subscription_close` at the latest, or hold a topic that closes without a deletion until
 // then. Accepts NULL.
 void broker_side_log_close(struct broker_side_log *log);
-// Deletes a log that the feature has not open, in the background. Does nothing if there is none.
-// The log may be opened again at once, and is empty then.
+// Deletes a log in the background; the feature must not have it open. Does nothing if there is
+// none. The log may be opened again at once, and is empty then.
 void broker_side_log_delete(struct broker_topic *topic, struct broker_side_log_name name);
 
 // WRITING
@@ -64,7 +64,7 @@ void broker_side_log_delete(struct broker_topic *topic, struct broker_side_log_n
 typedef void broker_side_stored_fn(void *context, struct proto_ml_position position, rt_err err);
 // Appends a copy of the record, also before the log is ready: the replay does not include it then.
 // `stored` may be NULL, and is called in the order of the appends. After an error the record may be
-// stored or not, and later ones may be stored. Errors of the call: RT_ETOOBIG; RT_EBUSY:
+// stored or not, and later ones may be stored. The call fails with RT_ETOOBIG, or with RT_EBUSY if
 // BROKER_SIDE_PENDING_MAX bytes are not stored yet.
 rt_err broker_side_log_append(struct broker_side_log *log, struct rt_bytes record,
                               broker_side_stored_fn *stored, void *context);
@@ -90,8 +90,9 @@ struct broker_side_read {
     struct managed_scan scan;
     struct rt_task task;
 };
-// The caller owns `read` and has set its first two members. `done` is called exactly once, also if
-// the log is closed meanwhile, and the topic is not freed before. RT_EAGAIN: the log is not ready.
+// The caller owns `read` and has set its first two members. `done` is called exactly once, even if
+// the log is closed meanwhile, and the topic is not freed before. Fails with RT_EAGAIN if the log
+// is not ready.
 void broker_side_log_read(struct broker_side_log *log, struct broker_side_read *read,
                           broker_side_read_done_fn *done);
 // Returns the ledgers of the log, to count its records or to find the one before a position. NULL:

@@ -59,7 +59,8 @@ rt_err broker_side_log_append(struct broker_side_log *log, struct rt_bytes recor
     return RT_OK;
 }
 
-// Ends or sends the appends that are queued now. Their callbacks may queue others.
+// Sends the appends that are queued now, or fails them with `failure`. Their callbacks may queue
+// others.
 static void queue_drain(struct broker_side_log *log, rt_err failure) {
     struct rt_list queued;
     rt_list_init(&queued);

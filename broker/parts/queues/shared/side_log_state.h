@@ -43,7 +43,7 @@ struct broker_side_log {
     struct rt_list queued;  // appends that wait until the log is open and replayed
     size_t pending_bytes;   // of all appends that have not completed
     unsigned operations;    // appends and reads that the managed ledger has
-    // Of a deletion. They wait for its first attempt; NULL: none.
+    // For a deletion of the log: the cursor changes that wait for its first attempt, or NULL.
     struct broker_cursor_change *cursor_deletion, *cursor_creation;
     struct rt_buf id;  // the property's value while it is being stored
     unsigned failures;  // in a row
@@ -68,7 +68,7 @@ void broker_side_log_trim_start(struct broker_side_log *log);
 // side_log.c
 // Adds a use of the log with this key behind the earlier ones.
 struct broker_side_log *broker_side_log_use(struct broker_side_logs *table, struct rt_bytes key);
-// No callback of the use follows, and the topic waits for its end.
+// Stops the callbacks of this use. The topic waits until the use has ended.
 void broker_side_log_detach(struct broker_side_log *log);
 
 #endif

@@ -1,5 +1,5 @@
-// The row `side_logs`: knows the side logs of a topic, trims them by age, and deletes them with the
-// topic or with their subscription.
+// The feature `side_logs`: knows the side logs of a topic, trims them by age, and deletes them with
+// the topic or with their subscription.
 #include <assert.h>
 #include <string.h>
 
@@ -33,7 +33,7 @@ static struct rt_bytes key_print(struct broker_side_log_name name, struct rt_buf
     return RT_BYTES(out->data, out->size - 1);
 }
 
-// Returns false if the log belongs to the topic.
+// Extracts the subscription's name from a key. Returns false if the log belongs to the topic.
 static bool key_subscription(struct rt_bytes key, struct rt_bytes *subscription) {
     struct rt_bytes rest = rt_bytes_skip(key, prefix.size);
     const uint8_t *dot = rest.size ? memchr(rest.data, '.', rest.size) : NULL;
@@ -160,7 +160,8 @@ static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     }
 }
 
-// A new subscription must not find the logs of an earlier one with its name.
+// Deletes the logs of an earlier subscription with the same name, so that the new one does not find
+// them.
 static void before_cursor_create(struct broker_topic *topic, struct rt_bytes subscription,
                                  struct broker_cursor_change *change) {
     struct broker_side_logs *self = table_find(topic);

@@ -9,10 +9,11 @@
 struct broker_subscription;
 struct broker_topic;
 
-// `queue.mode` decides if it is set. Otherwise a persistent topic splits if it or one of its
-// durable subscriptions has a setting that needs state for single messages, such as retries.
+// Returns whether the topic splits batches. `queue.mode` decides if it is set. Otherwise a
+// persistent topic splits if it or one of its durable subscriptions has a setting that needs state
+// for single messages, such as retries.
 bool broker_queue_splits(const struct broker_topic *topic);
-// The same, without a look at the topic's other subscriptions.
+// Like broker_queue_splits, but ignores the topic's other subscriptions.
 bool broker_queue_splits_for(const struct broker_topic *topic,
                              const struct broker_subscription *subscription);
 

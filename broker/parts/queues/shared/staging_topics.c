@@ -89,8 +89,8 @@ static void on_removed(struct meta_record_op *op, rt_err err) {
     visit_end(rt_container_of(op, struct visit, removal));
 }
 
-// Only the owner of the bundle removes the record of a deleted staging topic, so the removal is in
-// front of the request with which this loop lists a new staging topic of that name.
+// Removes the record of a deleted staging topic. Only the owner of the bundle does that, so the
+// removal precedes the request with which this loop lists a new staging topic of that name.
 static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct visit *visit = rt_container_of(wait, struct visit, wait);
     struct broker_topics *topics = visit->watch->common.topics;
@@ -123,7 +123,8 @@ static void look_up(struct visit *visit) {
                                               &events, visit);
 }
 
-// RT_ENOTFOUND: the namespace is gone, which loading finds out, too.
+// RT_ENOTFOUND means that the namespace is gone. The topic is loaded anyway, which finds that out,
+// too.
 static void on_owner(struct broker_ask *ask, rt_err err) {
     struct visit *visit = rt_container_of(ask, struct visit, ask);
     rt_arena_fini(&ask->arena);

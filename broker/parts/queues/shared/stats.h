@@ -155,8 +155,8 @@ static inline void broker_stat_add(struct broker_feature_stats *stats, enum brok
     stats->is_added[statistic] = true;
 }
 
-// Asks all rows for the statistics of a subscription, or with NULL for those of the topic. Returns
-// false if the topic has no row with statistics; then `stats` is not written.
+// Collects the statistics of a subscription from all features, or those of the topic if it is NULL.
+// Returns false if the topic has no feature with statistics; then `stats` is not written.
 bool broker_feature_stats_collect(const struct broker_topic *topic,
                                   const struct broker_subscription *subscription,
                                   struct broker_feature_stats *stats);

@@ -58,7 +58,8 @@ static bool is_at_consumer(const struct broker_subscription *subscription, uint6
            !broker_ordinal_set_has(&subscription->again, ordinal);
 }
 
-// Returns false, and files the entry away, unless it can be judged now.
+// Returns whether the entry can be judged now. If not, it leaves `due`, and goes to `passed` if a
+// consumer has it.
 static bool due_check(struct queue_sweeper *self, uint64_t ordinal) {
     bool is_open = !broker_acks_has(acks_of(self), ordinal);
     if (is_open && !is_at_consumer(self->subscription, ordinal)) return true;
@@ -81,7 +82,8 @@ static enum broker_dispatch_decision earlier_rows_see(struct queue_sweeper *self
     return decision;
 }
 
-// Returns false if an earlier row cannot tell yet. Dispatch reports entries that cannot be decoded.
+// Returns false if an earlier feature cannot decide yet. Entries that cannot be decoded are left
+// for dispatch to report.
 static bool entry_judge(struct queue_sweeper *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     enum broker_dispatch_decision decision = BROKER_DISPATCH_DEFER;
@@ -106,7 +108,8 @@ static bool entries_judge(struct queue_sweeper *self) {
     uint64_t until_ns = rt_loop_clock(loop) + SLICE_US * RT_NS_PER_US;
     while (self->read_at < self->read.count) {
         if (!entry_judge(self, &self->read.entries[self->read_at])) {
-            // The row may only have used up its time of this turn. Otherwise it takes long.
+            // The first pause is short, since the feature may only have used up its time of this
+            // turn. A second one is long.
             if (self->has_waited) entries_drop(self);
             pause_for(self, self->has_waited ? TICK_MS : YIELD_MS);
             self->has_waited = true;
@@ -162,12 +165,12 @@ static void on_read(struct managed_read *read, rt_err err) {
 static bool may_advance(const struct queue_sweeper *self) {
     const struct broker_acks *acks = acks_of(self);
     uint64_t settled = acks->done + acks->behind, kept_max = self->owner->kept_max;
-    // Acknowledged entries in front of the sweeper count as if they lay behind it.
+    // Acknowledged entries that the sweeper has not reached yet count as if it had passed them.
     return !kept_max || self->next <= settled + self->passed.count + kept_max;
 }
 
 // Makes new entries due, as many as one read takes. Returns false if it has stopped only because it
-// has looked at so many.
+// has looked at LOOK_MAX entries.
 static bool due_extend(struct queue_sweeper *self) {
     uint64_t last = broker_topic_last_readable(self->topic);
     for (unsigned looked = 0; looked < LOOK_MAX; looked++) {
@@ -193,7 +196,8 @@ static unsigned ordinals_collect(struct queue_sweeper *self, uint64_t last,
     return count;
 }
 
-// Entries that consumers had are due once there are no consumers.
+// Makes the entries that were passed because a consumer had them due again, once there are no
+// consumers.
 static void passed_update(struct queue_sweeper *self) {
     bool is_alone = !self->subscription->consumer_count;
     for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(&self->passed, ordinal + 1));) {
@@ -211,8 +215,8 @@ static bool is_dispatch_busy(struct broker_subscription *subscription) {
             !broker_subscription_throttled(subscription));
 }
 
-// `yields`: the sweeper reads no entry that dispatch has still to reach, even if the entry is due.
-// Otherwise a backlog would be read and judged twice.
+// With `yields`, the sweeper reads no entry that dispatch has still to reach, even if the entry is
+// due. Otherwise a backlog would be read and judged twice.
 static void read_more(struct queue_sweeper *self, bool yields) {
     uint64_t ordinals[READ_COUNT];
     passed_update(self);
@@ -299,7 +303,8 @@ void queue_sweeper_wake(struct queue_sweeper *sweeper) {
         rt_flush_later(sweeper->topic->loop, &sweeper->flush);
 }
 
-// It begins a moment later, when consumers that a reset or an unload has sent away are back.
+// The sweep begins a moment later, when the consumers that a reset or an unload has disconnected
+// are back.
 void queue_sweeper_rewind(struct queue_sweeper *sweeper) {
     sweeper->next = acks_of(sweeper)->done + 1;
     broker_ordinal_set_clear(&sweeper->due);

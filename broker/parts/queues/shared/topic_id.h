@@ -10,8 +10,8 @@
 
 struct queue_id_query;
 
-// Runs once, in a later turn; the query is gone then. `id` is valid during the call. RT_ENOTFOUND:
-// the topic certainly does not exist. Any other error says nothing.
+// Runs once, in a later turn; the query is gone then. `id` is valid during the call. RT_ENOTFOUND
+// means that the topic certainly does not exist; after any other error that is unknown.
 typedef void queue_id_done_fn(void *owner, rt_err err, const char *id);
 
 // `full` is a valid name of a persistent topic. A partition has the id of its partitioned topic.
@@ -20,8 +20,8 @@ struct queue_id_query *queue_id_query_start(struct broker_topics *topics, struct
 // The id of a partition's own log, or of a topic without partitions. Ids of logs are "made-MS".
 struct queue_id_query *queue_log_id_query_start(struct broker_topics *topics, struct rt_bytes full,
                                                 queue_id_done_fn *done, void *owner);
-// Succeeds, with no meaningful id, while a topic without partitions is being deleted if it is
-// empty.
+// Succeeds, with no meaningful id, while a delete-if-empty of a topic without partitions is under
+// way.
 struct queue_id_query *queue_deletion_query_start(struct broker_topics *topics,
                                                   struct rt_bytes full, queue_id_done_fn *done,
                                                   void *owner);

@@ -1,6 +1,7 @@
 #include "broker/parts/queues/split/piece_search.h"
 
-// SCAN_MAX: entries of other producers lie between pieces only if a feature has made them wait.
+// SCAN_MAX can be small: entries of other producers lie between pieces only if a feature has made
+// them wait.
 enum { SCAN_MAX = 2 * BROKER_PIECES_MAX };
 
 static void finish(struct broker_piece_search *search, enum broker_piece_result result,

@@ -1,4 +1,4 @@
-// The row `split`: replaces published batches by their pieces.
+// The feature `split`: replaces published batches by their pieces.
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/queues/shared/splitting.h"
@@ -10,16 +10,16 @@
 #include "broker/topic/mixed_keys.h"
 #include "runtime/log.h"
 
-// A number of the cursor, 1: the latest consumer of the subscription was of Key_Shared.
+// A cursor number that is 1 if the subscription's latest consumer was Key_Shared.
 #define KEY_SHARED_NUMBER "geminga.keyShared"
 
-// Pieces take far more memory than their connection is charged for a compressed batch. While those
-// that are being stored take this much, further batches wait whole, until half of it is free.
+// Pieces take far more memory than their connection is charged for a compressed batch. Once the
+// pieces being stored take this much, further batches wait unsplit until half of it is free.
 enum { WINDOW_BYTES = 16 << 20 };
 
 struct splitting {
     struct broker_trusted_keys trusted;
-    // The first publish behind one that cannot be trusted, until it is stored.
+    // The first publish after one whose key cannot be trusted, until it is stored.
     const struct broker_publish *first_good;
     bool are_good;           // all publishes that are being stored can be trusted
     bool is_on;              // for all batches
@@ -70,7 +70,8 @@ static bool trusts_all(const struct broker_topic *topic) {
            !mode;
 }
 
-// Entries that wait in a slot or are pending may belong to another one afterwards.
+// Toggles `are_all`, and disconnects Key_Shared consumers: waiting or pending entries may belong to
+// another slot afterwards.
 static void trust_change(struct splitting *self) {
     struct broker_subscription *at = self->trusted.part.topic->subscriptions, *next;
     self->trusted.are_all = !self->trusted.are_all;

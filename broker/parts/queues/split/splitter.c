@@ -85,7 +85,8 @@ static int64_t sequence_of(const struct splitter *self, uint32_t index) {
     return (int64_t)(message->has_sequence ? message->sequence : self->facts.sequence);
 }
 
-// Also raises `highest` to the ids of the messages.
+// Chooses the tie for the marks of the pieces. Also raises `highest` to the sequence ids of the
+// messages.
 static enum broker_piece_tie tie_choose(struct splitter *self) {
     uint32_t count = self->messages.count;
     bool is_consecutive = true;
@@ -99,7 +100,8 @@ static enum broker_piece_tie tie_choose(struct splitter *self) {
     return is_consecutive || self->is_unnumbered ? BROKER_PIECE_FREE : BROKER_PIECE_TIED;
 }
 
-// The entry's own checksum does not serve: a replicator adds other fields when it sends it again.
+// Returns a checksum that identifies the batch. The entry's own checksum cannot, since a replicator
+// adds other fields when it resends the entry.
 static uint32_t batch_checksum(const struct splitter *self) {
     uint8_t sequence[sizeof(uint64_t)];
     struct rt_writer w = rt_writer_over(sequence, sizeof(sequence));
@@ -111,8 +113,8 @@ static uint32_t batch_checksum(const struct splitter *self) {
 
 // A PIECE
 
-// A replicated message may have the position of an earlier journey, which deduplication would take
-// for its own.
+// Copies a message's properties. Leaves out a source position from an earlier replication, which
+// deduplication would mistake for the current one.
 static void properties_write(const struct splitter *self, struct rt_bytes single,
                              struct rt_writer *w) {
     struct rt_reader r = rt_reader_over(single);

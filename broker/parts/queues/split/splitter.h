@@ -14,7 +14,7 @@ struct broker_split_batch {
     size_t *ends;                   // where each of them ends in `bytes`
 };
 
-// Returns false if the batch has to stay whole: it is encrypted or damaged, has more than
+// Splits a batch. Returns false if it has to stay whole: it is encrypted or damaged, has more than
 // BROKER_PIECES_MAX messages, expands too much, or has a message that would be larger than
 // `message_size_max` on its own. Otherwise broker_split_batch_fini has to follow.
 bool broker_split_batch_make(struct broker_split_batch *split, struct rt_bytes batch,

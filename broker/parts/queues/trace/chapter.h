@@ -54,13 +54,14 @@ struct trace_record {
     struct rt_bytes content;        // body: the owner's bytes; end: the encoded chapters
 };
 
-// The owner's bytes follow.
+// Writes the head of a body record. The owner appends its own bytes.
 void trace_body_begin(struct proto_ml_position link, struct rt_buf *out);
 // Encodes 1 to TRACE_LISTED_MAX chapters, the oldest first.
 void trace_end_encode(const struct trace_chapter *chapters, size_t count, struct rt_buf *out);
 void trace_loss_encode(struct rt_buf *out);
 
-// Both return RT_ECORRUPT, also for a version that this program does not know.
+// Both fail with RT_ECORRUPT if the record is malformed, or has a version that this program does
+// not know.
 rt_err trace_record_decode(struct rt_bytes bytes, struct trace_record *record);
 rt_err trace_end_decode(struct rt_bytes content, struct trace_chapter chapters[TRACE_LISTED_MAX],
                         size_t *count);

@@ -227,7 +227,7 @@ static void on_body_stored(void *context, struct proto_ml_position position, rt_
     struct trace_chapter *chapter = &log->ending;
     if (!err && !chapter->body_count) chapter->body = position;
     if (!err) log->last = position;
-    // A search finds a body by its distance from the first one.
+    // Bodies must be consecutive, since a search finds a body by its distance from the first one.
     if (!err && ordinal_of(log, position) != ordinal_of(log, chapter->body) + chapter->body_count)
         err = RT_EAGAIN;
     if (!log->err) log->err = err;

@@ -11,10 +11,10 @@
 #include "broker/topic/part.h"
 
 struct trace_log_events {
-    // The chapters are known, and records may be written. `tail` is the content of the last record
-    // if that is a body, otherwise empty.
+    // Called when the chapters are known, and records may be written. `tail` is the content of the
+    // last record if that is a body, otherwise empty.
     void (*loaded)(struct broker_part *owner, struct rt_bytes tail);
-    // A write has ended. After an error its records may be stored or not.
+    // Called when a write has ended. After an error its records may be stored or not.
     void (*written)(struct broker_part *owner, rt_err err);
 };
 
@@ -37,7 +37,7 @@ struct trace_log {
     struct rt_list load_waits;  // struct trace_log_wait
     struct rt_buf tail;
     bool is_reading, is_closed, has_found_tail;
-    // Of the write under way.
+    // The state of the write in progress.
     struct trace_chapter ending;
     unsigned pending;
     rt_err err;
@@ -50,7 +50,7 @@ struct trace_log *trace_log_open(struct broker_part *owner, const char *kind,
                                  const struct trace_log_events *events);
 // No callback follows. Reads of `side` that are under way complete. Accepts NULL.
 void trace_log_close(struct trace_log *log);
-// Deletes the topic's log of this kind, which is not open, if there is one.
+// Deletes the topic's log of this kind, if there is one. The log must not be open.
 void trace_log_delete(struct broker_topic *topic, const char *kind);
 
 // Fires `timer` when the log is loaded, fails or closes, or at the deadline. The timer's callback

@@ -153,8 +153,8 @@ static void write_next(struct trace_history *self) {
     }
 }
 
-// The first record of an owner is written at once: until then, the last record of the owner before
-// claims that no event is missing.
+// An owner of the topic writes its first record at once: until then, the previous owner's last
+// record claims that no event is missing.
 static void write_schedule(struct trace_history *self) {
     bool is_urgent = !self->has_written || self->events.bytes.size >= WRITE_BYTES;
     if (self->log->is_writing || !self->log->is_loaded || !has_news(self)) return;
@@ -274,7 +274,7 @@ static void on_entry_event(struct broker_part *part, const struct broker_event *
         .texts = {[TRACE_SUBSCRIPTION] = text_of(subscription ? subscription->name : NULL),
                   [TRACE_DETAIL] = text_of(happened->text)}};
     if (event.kind == TRACE_EVENT_NONE) return;
-    // The texts of a producer that has left are gone.
+    // The name and details of a producer that has left are no longer available.
     if (happened->producer && happened->producer->state == BROKER_PRODUCER_IN)
         client_describe(&event, happened->producer->name, &happened->producer->party);
     if (happened->consumer)
@@ -372,8 +372,8 @@ static void history_finish(struct trace_history *self) {
     history_stop(self);
 }
 
-// Entries that are under way when the topic closes are still stored. A log that is being loaded
-// takes no events yet.
+// Returns whether closing has to wait. Entries in flight are still stored when the topic closes,
+// and a log that is being loaded takes no events yet.
 static bool close_waits(const struct trace_history *self) {
     struct managed_stats stats;
     if (self->log->is_failing || self->closing_ms >= CLOSE_WAIT_MS) return false;

@@ -70,7 +70,8 @@ struct trace_history_head {
     struct trace_ranges chapter;  // the entries of all records of its chapter so far
 };
 void trace_history_head_write(const struct trace_history_head *head, struct rt_buf *out);
-// Removes the head from `record`, which leaves the events. RT_ECORRUPT.
+// Reads the head and removes it from `record`, which leaves the events. Fails with RT_ECORRUPT if
+// it is malformed.
 rt_err trace_history_head_read(struct rt_bytes *record, struct trace_history_head *head);
 
 // WRITING. A zeroed struct is empty.
@@ -102,7 +103,7 @@ struct trace_events_reader {
 };
 // Borrows `events`, and so do the texts of the results.
 struct trace_events_reader trace_events_reader_over(struct rt_bytes events);
-// RT_ENOTFOUND: no event is left. RT_ECORRUPT.
+// Fails with RT_ENOTFOUND if no event is left, and with RT_ECORRUPT if the event is malformed.
 rt_err trace_events_next(struct trace_events_reader *reader, struct trace_event *event);
 void trace_events_reader_fini(struct trace_events_reader *reader);
 

@@ -13,7 +13,7 @@ struct trace_history_search {
     const struct proto_ml_position *positions;  // borrowed; they do not descend
     size_t count;
     uint64_t deadline_ns;
-    // An event of the entry at positions[index]. It is valid during the call.
+    // Called for each event of the entry at positions[index]. The event is valid during the call.
     void (*found)(struct trace_history_search *search, size_t index,
                   const struct trace_event *event);
     void (*done)(struct trace_history_search *search);  // in a later turn

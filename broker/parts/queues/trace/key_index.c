@@ -10,7 +10,8 @@
 
 enum {
     TURN_BYTES = 4 << 20,  // of expanded batches
-    // A new owner of the topic reads the entries of the last run again, so they are limited.
+    // Limits the size of a run, since a new owner of the topic reads the entries of the last run
+    // again.
     RUN_BYTES = 128 << 20
 };
 // A run of this age is written if trimming waits for it.
@@ -110,7 +111,7 @@ static void entries_add(struct managed_scan *scan, const struct managed_read *re
     self->is_read_failing = false;
 }
 
-// Entries that cannot be read for good stay outside of all runs, so searches come upon them.
+// Entries that are permanently unreadable stay outside of all runs, so that searches run into them.
 static bool on_gap(struct managed_scan *scan, struct managed_gap gap) {
     index_of_scan(scan)->next = gap.last + 1;
     index_of_scan(scan)->is_read_failing = false;
@@ -190,8 +191,8 @@ static void runs_trim(struct broker_part *part) {
     trace_log_drop(self->log, count);
 }
 
-// With a history, keys are found after their entries are gone. So entries stay until their run is
-// stored, unless the index is stuck.
+// Keeps entries from being trimmed until their run is stored, unless the index is stuck. With a
+// history, keys must be found even after their entries are gone.
 static bool limit_trim(struct broker_part *part, uint64_t *consumed) {
     struct trace_key_index *self = index_of(part);
     if (!self->log || !self->keep_ms || self->log->is_failing || self->is_read_failing) return true;

@@ -12,7 +12,7 @@
 
 struct trace_key_index {
     struct broker_part part;
-    // Each chapter has one range. They ascend, and entries between them are not indexed.
+    // Each chapter has one range. The ranges ascend, and entries between them are not indexed.
     struct trace_log *log;
     struct trace_key_run run;
     struct rt_buf names;  // the value of `queue.index.properties`

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-// An item has the high bits of the hash, and in the others the number of its entry.
+// An item's high bits are those of the hash, and its other bits are the number of its entry.
 enum { ITEM_SIZE = 8 };
 #define ENTRY_MASK ((uint64_t)TRACE_RUN_ENTRIES - 1)
 

@@ -37,7 +37,7 @@ static uint64_t ordinal_before(const struct trace_key_search *self,
     return broker_ordinal_upto(spans_of(self), position);
 }
 
-// Goes on behind `position`, and adds the entries up to there to `counter`.
+// Moves the search past `position`, and adds the entries up to there to `counter`.
 static void advance(struct trace_key_search *self, struct proto_ml_position position,
                     uint64_t *counter) {
     if (broker_position_compare(position, self->from) < 0) return;
@@ -48,7 +48,7 @@ static void advance(struct trace_key_search *self, struct proto_ml_position posi
 
 // READING ENTRIES
 
-// Returns the bytes that had to be expanded.
+// Searches an entry for the key. Returns the number of bytes that had to be decompressed.
 static size_t entry_examine(struct trace_key_search *self, const struct managed_entry *entry,
                             struct broker_entry_messages *messages) {
     struct trace_hit hit = {.position = entry->position, .entry = entry, .messages = messages};
@@ -162,7 +162,7 @@ static void pieces_read(struct trace_key_search *self, const struct trace_log *l
     }
 }
 
-// The entries of a run that cannot be read are read instead, if they still exist.
+// Gives up a run that cannot be read. Its entries are read instead, if they still exist.
 static void lookup_give_up(struct trace_key_search *self, const struct trace_lookup *lookup) {
     const struct trace_range range = lookup->range;
     self->lookup_count = self->lookup_at;
@@ -217,7 +217,8 @@ static size_t chapter_next(const struct trace_key_search *self,
     return i;
 }
 
-// Returns NULL if the topic has no index, or one of other properties than this search has.
+// Returns the topic's index, or NULL if it has none or it indexes other properties than this search
+// does.
 static const struct trace_key_index *index_of(const struct trace_key_search *self) {
     const struct trace_key_index *index = trace_key_index_of(self->topic);
     return index && rt_bytes_equal(rt_buf_bytes(&index->names), rt_buf_bytes(&self->names)) ? index
@@ -247,7 +248,8 @@ static bool is_late(const struct trace_key_search *self) {
     return rt_loop_now(self->topic->loop) >= self->deadline_ns;
 }
 
-// If thinning has dropped the entry `first`, goes on behind its ledger, but at most behind `last`.
+// If thinning has dropped the entry `first`, skips the rest of its ledger, but no further than
+// `last`.
 static bool thinned_pass(struct trace_key_search *self, uint64_t first, uint64_t last) {
     uint64_t end = managed_ledger_thinned_upto(self->topic->log, first), uncounted = 0;
     if (end) advance(self, broker_position_of(spans_of(self), end < last ? end : last), &uncounted);
@@ -312,7 +314,7 @@ static void timer_fire(struct rt_timer *timer) {
     step(self);
 }
 
-// After an error the result is too early, so the search only reads more.
+// After an error the time search gives a position that is too early, which only costs extra reads.
 static void on_time(struct broker_search *search) {
     struct trace_key_search *self = rt_container_of(search, struct trace_key_search, time_search);
     if (search->ordinal - 1 > broker_ledger_list_first(spans_of(self)))

@@ -13,7 +13,7 @@
 // Valid during the callback.
 struct trace_hit {
     struct proto_ml_position position;
-    // NULL: the entry was trimmed, and the index has the key's hash for it.
+    // NULL if the entry was trimmed, and only the index has the key's hash for it.
     const struct managed_entry *entry;
     const struct broker_entry_messages *messages;
     uint32_t index;  // of the message in `messages`
@@ -29,7 +29,7 @@ struct trace_key_search {
     uint64_t since_ms;              // with `from` at the beginning: earliest publish time; 0: none
     uint64_t scan_max;              // entries that may be read without the index
     uint64_t deadline_ns;           // the search makes some progress even after it
-    // Returns false to end the search behind this entry. Other messages of it may still follow.
+    // Returns false to end the search after this entry. Its other messages may still be reported.
     bool (*found)(struct trace_key_search *search, const struct trace_hit *hit);
     void (*done)(struct trace_key_search *search);  // in a later turn
 

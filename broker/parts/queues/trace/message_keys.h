@@ -20,7 +20,7 @@ bool trace_keys_next(struct trace_keys *keys, struct rt_bytes *key);
 bool trace_message_has_key(const struct broker_entry_message *message, struct rt_bytes names,
                            struct rt_bytes wanted);
 
-// Stored indexes depend on this function.
+// Must not change, since stored indexes depend on it.
 uint64_t trace_key_hash(struct rt_bytes key);
 
 // The check of `queue.index.properties`.

@@ -62,8 +62,8 @@ void arrival_created(const struct arrival *self, struct broker_subscription *sub
     group_note_copy(self, subscription);
 }
 
-// A crash can come between the creation of the cursor and its flags. Without a birth, the copy only
-// acknowledges less.
+// Completes a copy after a crash between the creation of the cursor and the storing of its flags.
+// If its birth is not recorded, the copy only acknowledges less.
 void arrival_resume(const struct arrival *self, struct broker_subscription *subscription) {
     int64_t mark = 0;
     if (!subscription->cursor || self->head.subscription.class != REPORT_OF_SHARE_GROUP ||
@@ -72,7 +72,8 @@ void arrival_resume(const struct arrival *self, struct broker_subscription *subs
     group_note_copy(self, subscription);
 }
 
-// The group begins again at the start of the log, and the sender tells it all that it has consumed.
+// Resets the group to the start of the log. The sending cluster then reports all that the group has
+// consumed.
 static void group_restart(struct broker_subscription *subscription, struct replication_group *group,
                           int64_t pending) {
     group->arrived = -1;
@@ -94,8 +95,9 @@ static void mirror_delete(struct broker_subscription *mirror) {
     traveller_commit_later(traveller_get(mirror), REPLICATION_COMMIT_PENDING);
 }
 
-// A deletion may have waited in a cluster that was away, while the group went on here. So the
-// last move here has to be one that the sender knew of, or be older whatever the clocks say.
+// Applies another cluster's deletion of a group. The deletion may have been delayed while that
+// cluster was away and the group went on here. So it counts only if the sender knew of the last
+// move here, or that move is older even allowing for clock skew.
 static void group_delete(const struct arrival *self, struct broker_subscription *subscription,
                          const struct replication_group *group) {
     uint64_t moved_ms = (uint64_t)group->moved_ms;
@@ -107,8 +109,9 @@ static void group_delete(const struct arrival *self, struct broker_subscription 
     mirror_delete(subscription);
 }
 
-// Each copy of an AMQP queue makes its own subscription of its x-pulsar-topic. That takes no
-// report, since the other cluster's feed also acknowledges the messages that it leaves to this one.
+// Returns whether this is the subscription that a copy of an AMQP queue has made on its
+// x-pulsar-topic. It accepts no report, since the other cluster's feed also acknowledges the
+// messages that it leaves to this one.
 static bool is_own_feed(const struct broker_subscription *subscription) {
     return broker_subscription_feeds_queue(subscription) &&
            !broker_subscription_is_replicated(subscription);

@@ -19,9 +19,9 @@ const char *arrival_mark(const struct arrival *self);  // for struct broker_wait
 void arrival_created(const struct arrival *self, struct broker_subscription *subscription);
 // Completes a copy whose creation was interrupted.
 void arrival_resume(const struct arrival *self, struct broker_subscription *subscription);
-// Returns whether the acknowledgements of the section count. It may be called again.
+// Returns whether the acknowledgements of the section count. May be called repeatedly.
 bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription);
-// Some of them were applied, or with `is_done` all.
+// Called when some acknowledgements of the section were applied, or all if `is_done`.
 void arrival_applied(const struct arrival *self, struct broker_subscription *subscription,
                      bool is_done);
 

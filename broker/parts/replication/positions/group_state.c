@@ -116,7 +116,7 @@ bool replication_groups_stay_local(const struct broker_topic *topic) {
     return broker_namespace_sharing(&topic->topics->spaces, &topic->name).is_inherited;
 }
 
-// The other cluster has no say in a group of another namespace.
+// Another cluster must not influence a group that belongs to another namespace.
 bool replication_position_travels(const struct broker_subscription *subscription) {
     if (!replication_is_group(subscription)) return broker_subscription_is_replicated(subscription);
     if (replication_groups_stay_local(subscription->topic)) return false;

@@ -12,15 +12,16 @@
 
 // The values are stored.
 enum replication_group_flag {
-    // It was created while its topic was replicated, for a group that is not older than the sharing
-    // of its namespace. Two groups of one name that both lack the flag may have nothing to do with
-    // each other, and are left alone.
+    // The subscription was created while its topic was replicated, for a group that is not older
+    // than the sharing of its namespace. Two groups of one name that both lack the flag may be
+    // unrelated, and are left alone.
     REPLICATION_GROUP_IS_COMMON = 1 << 0,
     REPLICATION_GROUP_IS_COPY = 1 << 1,  // another cluster has moved it last
     REPLICATION_GROUP_IS_KEPT = 1 << 2,  // an operator keeps it here
-    // A share group that has compacted messages to get, which a copy would not.
+    // A share group that still has compacted messages to receive, which a copy of it would not
+    // receive.
     REPLICATION_GROUP_READS_COMPACTED = 1 << 3,
-    // Messages in front of its cursor are not consumed: they are compacted or deleted.
+    // Messages before its cursor were not consumed: they are compacted or deleted.
     REPLICATION_GROUP_IS_BEHIND_LOG = 1 << 4,
     REPLICATION_GROUP_IS_BEYOND_LOG = 1 << 5,  // its committed offset lies behind the end
     // What the coordinator of a mirror has yet to do for another cluster.
@@ -29,11 +30,12 @@ enum replication_group_flag {
     REPLICATION_GROUP_IS_DELETED = 1 << 8,
     REPLICATION_GROUP_HAS_WAITED = 1 << 9,      // the next move is newer than the reset or deletion
     REPLICATION_GROUP_HAS_COMMITTED = 1 << 10,  // the coordinator has stored `arrived`
-    // It was created for a group of Kafka in another cluster, which lacks IS_COMMON. It follows
-    // that group until it turns out whether this cluster has an old group of that name, too.
+    // The subscription was created for a Kafka group in another cluster, which lacks IS_COMMON. It
+    // follows that group until it turns out whether this cluster has an old group of that name,
+    // too.
     REPLICATION_GROUP_IS_TENTATIVE = 1 << 11,
-    // Of any subscription: another cluster has reported one of its name that it has made
-    // itself. They do not share settings.
+    // For any kind of subscription: another cluster has reported one of the same name that it has
+    // created itself. The two do not share settings.
     REPLICATION_GROUP_IS_SEPARATE = 1 << 12,
     // Stored flags may have the bits 13 and 14, which mean nothing.
 };
@@ -53,10 +55,10 @@ void replication_group_store(struct broker_subscription *subscription,
 // Sets or clears flags.
 void replication_group_flag(struct broker_subscription *subscription, int64_t flags, bool is_set);
 
-// A group of this cluster, which was born at this time, has created the subscription.
+// Called when a group of this cluster, created at `born_ms`, has created the subscription.
 void replication_group_note_creation(struct broker_subscription *subscription, int64_t born_ms);
-// A group of this cluster uses it. Returns true if the group is old and has taken a tentative
-// subscription for itself; the caller then moves it to the group's own position.
+// Called when a group of this cluster uses the subscription. Returns true if the group is old and
+// has taken over a tentative subscription; the caller then moves it to the group's own position.
 bool replication_group_claim(struct broker_subscription *subscription, int64_t born_ms);
 bool replication_group_is_tentative(const struct broker_subscription *subscription);
 
@@ -70,7 +72,8 @@ void replication_mirror_put_back(struct broker_subscription *subscription);  // 
 bool replication_position_travels(const struct broker_subscription *subscription);
 // Whether the namespace is inherited (broker/records/namespace_sharing.h).
 bool replication_groups_stay_local(const struct broker_topic *topic);
-// The same from the numbers of a stored cursor, if they are a group's; otherwise false. Pure.
+// Like replication_position_travels, from the numbers of a stored cursor. Returns false if they are
+// not a group's. Pure.
 bool replication_stored_group_travels(struct rt_bytes name, const struct proto_ml_number *numbers,
                                       size_t count);
 

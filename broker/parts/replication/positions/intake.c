@@ -53,7 +53,7 @@ struct intake {
     struct rt_timer timer;
     uint64_t wanted;  // the entry whose read it waits for; 0: none
 
-    // Of the subscription of the section, within one turn.
+    // These belong to the section's subscription, and are valid within one turn.
     struct broker_subscription *subscription;
     struct traveller *traveller;
     const struct broker_acks *acks;
@@ -82,7 +82,7 @@ static int item_compare(const void *a, const void *b) {
     return order ? order : broker_position_compare(one->position, other->position);
 }
 
-// Returns the first item that does not end in front of the entry.
+// Returns the first item that does not end before the entry.
 static const struct report_item *item_find(const struct section *section,
                                            const struct entry_origin *origin) {
     const struct report_item *items = (const void *)section->items.data;
@@ -106,7 +106,8 @@ static struct horizon *horizon_find(const struct section *section, struct rt_byt
     return NULL;
 }
 
-// A third cluster that dates no ledgers may have used a position twice.
+// Adds an item to the section. Ignores undated items about a third cluster, which may have used a
+// position twice.
 static void item_keep(struct intake *self, const struct report_item *item) {
     struct section *section = &self->section;
     const struct broker_topic *topic = topic_of(self);
@@ -194,7 +195,8 @@ static bool pause_begin(struct intake *self) {
     return waits;
 }
 
-// Other clusters hear of these acknowledgements from the sender. Returns whether any is new.
+// Acknowledges a range, and returns whether any of it is new. Other clusters learn of these
+// acknowledgements from the report's sender.
 static bool range_ack(struct intake *self, uint64_t first, uint64_t last) {
     bool is_new = broker_acks_next_open(self->acks, first) <= last;
     if (is_new && first <= self->acks->done + 1)
@@ -207,7 +209,7 @@ static bool range_ack(struct intake *self, uint64_t first, uint64_t last) {
     return is_new;
 }
 
-// Returns a run of a size that can be acknowledged in one turn.
+// Finds the run at `ordinal`, cut to a size that can be acknowledged in one turn.
 static bool run_find(struct intake *self, uint64_t ordinal, struct origin_run *run) {
     if (!has_time(self)) return false;
     if (!origins_find(&self->positions->origins, ordinal, run)) return entry_await(self, ordinal);
@@ -215,7 +217,8 @@ static bool run_find(struct intake *self, uint64_t ordinal, struct origin_run *r
     return true;
 }
 
-// The sender has consumed the withheld entries itself, so snapshots may be told again.
+// Stops withholding once the sender has consumed the withheld entries itself. Snapshots may then be
+// reported again.
 static void withheld_release(struct intake *self) {
     struct managed_cursor *cursor = self->subscription->cursor;
     const struct proto_ml_position last = replication_cursor_position(cursor, POSITIONS_WITHHELD);
@@ -226,7 +229,7 @@ static void withheld_release(struct intake *self) {
                                         (struct proto_ml_position){-1, -1});
 }
 
-// Returns the last entry like those of the run that the sender may lack; 0: none.
+// Returns the last entry of the run's origin that the sender may lack, or 0.
 static uint64_t run_lacked(const struct intake *self, const struct origin_run *run,
                            struct broker_taken gap) {
     if (run->kind == ORIGIN_VOID) return 0;
@@ -262,8 +265,8 @@ static bool position_apply(struct intake *self, uint64_t position) {
     return true;
 }
 
-// The copy of a batch lacks the messages that were compacted or deleted, and has other indexes
-// then.
+// Applies a partial acknowledgement, unless the batch sizes differ: the copy of a batch lacks
+// compacted or deleted messages, and has other indexes then.
 static bool partial_apply(struct intake *self, const struct report_item *item, uint64_t ordinal) {
     const struct origins *origins = &self->positions->origins;
     size_t count = item->bytes.size / sizeof(uint64_t);
@@ -310,7 +313,8 @@ static bool run_match(struct intake *self, const struct origin_run *run) {
     return true;
 }
 
-// The entries of a cluster come in their order. After its restore the ledgers have later dates.
+// Marks the horizon of the run's cluster as passed if the run reaches it. A cluster's entries come
+// in order, and after its restore the ledgers have later dates.
 static void horizon_pass(struct section *section, const struct origin_run *run) {
     struct horizon *horizon = horizon_find(section, run->origin.cluster);
     struct proto_ml_position last = run->origin.position;
@@ -328,8 +332,8 @@ static bool is_searched(const struct section *section, uint64_t at) {
     return true;
 }
 
-// Until a message is acknowledged the subscription stays at the start of the log, where a group
-// also has the compacted messages before it.
+// Returns whether any message is acknowledged. Until then the subscription stays at the start of
+// the log, where a group also gets the compacted messages before the log.
 static bool has_begun(const struct intake *self) {
     return self->acks->behind || self->acks->batches ||
            self->acks->done > broker_ledger_list_first(managed_ledger_spans(topic_of(self)->log));
@@ -354,7 +358,8 @@ static bool items_apply(struct intake *self) {
     return true;
 }
 
-// A group may have committed an offset behind aborted records, which no report names.
+// Moves a mirror past void entries. A group may have committed an offset after aborted records,
+// which no report names.
 static bool voids_pass(struct intake *self) {
     const struct broker_subscription *mirror = self->subscription;
     struct origin_run run;

@@ -25,8 +25,9 @@ enum { LEDGERS_MAX = 16 };  // at each end
 
 static const int64_t yes = 1;
 
-// The other cluster's last message lies near `offered`, or near the end if a crash has set the
-// cursor back over ledgers of copies.
+// Lists the ledgers from `offered` on, at most LEDGERS_MAX at each end. The other cluster's last
+// message lies near `offered`, or near the end if a crash has set the cursor back over ledgers of
+// copies.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
@@ -144,7 +145,8 @@ void replication_lacks_note_birth(struct broker_subscription *subscription) {
 
 // ASKING
 
-// The cursors of all clusters count, since a sender may only have followed the deletion of another.
+// The cursors of all clusters count, since a sender may only have followed another cluster's
+// deletion.
 struct broker_taken replication_lacks_gap(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     struct broker_taken gap = {0};

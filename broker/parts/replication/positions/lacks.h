@@ -17,13 +17,13 @@
 #include "broker/topic/taken_range.h"
 #include "broker/topic/topic.h"
 
-// The property of a replicator's producer by which it says what its log has.
+// The property in which a replicator's producer describes its log.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
-// Appends its value. `offered`: see replication_last_offered.
+// Appends the value of that property. For `offered` see replication_last_offered.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               struct rt_buf *text);
-// Whether the described log has, or once had, the entry. `latest_ms`: no ledger is meant that is
-// newer. True if the text is malformed. Pure.
+// Returns whether the described log has, or once had, the entry, whose ledger is not newer than
+// `latest_ms`. Returns true if the text is malformed. Pure.
 bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
                          uint64_t latest_ms);
 
@@ -31,17 +31,19 @@ struct rt_bytes replication_property_of(const struct broker_producer *producer, 
 // Returns the cursor of the cluster whose replicator this producer is, or NULL.
 struct broker_subscription *replication_cursor_of(const struct broker_producer *producer);
 
-// The new cursor of a replicator begins behind this ordinal.
+// Records that a replicator's new cursor begins after the ordinal `start`.
 void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);
-// A replicator begins to use its cursor. An earlier release has not noted where that began. Then
-// all that it has passed counts as unsent, but for the ledgers that are younger than the cursor.
+// Called when a replicator begins to use its cursor. If an earlier release has not recorded the
+// cursor's start, all that it has passed counts as unsent, except for ledgers that are younger than
+// the cursor.
 void replication_lacks_note_cursor(struct broker_subscription *cursor);
-// Returns the cursor that has got a new loss from the producer of a replicator, or NULL. It has to
-// be stored before that producer publishes. The arguments are those of broker_replication_admits.
+// Records a loss that a replicator's producer reveals. Returns the changed cursor, which has to be
+// stored before that producer publishes, or NULL. The arguments are those of
+// broker_replication_admits.
 struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
                                                         struct proto_ml_position last,
                                                         uint64_t latest_ms);
-// Another cluster has just created the subscription.
+// Called when another cluster has just created the subscription.
 void replication_lacks_note_birth(struct broker_subscription *subscription);
 
 // Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`

@@ -67,7 +67,7 @@ static size_t index_of(const struct origins *self, uint64_t ordinal) {
     return low;
 }
 
-// Keeps the runs that were used within so many steps of the clock.
+// Keeps only the runs that were used within `age_max` steps of the clock.
 static void recent_keep(struct origins *self, uint32_t age_max) {
     struct origin_run *runs = runs_of(self);
     size_t kept = 0;

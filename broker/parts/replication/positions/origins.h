@@ -12,8 +12,8 @@
 enum origin_kind {
     ORIGIN_NAMED,
     ORIGIN_VOID,  // markers and other entries that no consumer gets
-    // Pieces of a batch that came whole, entries of replicators that name no position, and entries
-    // that cannot be read. Only snapshots acknowledge them.
+    // The origin is unknown for pieces of a batch that came whole, entries of replicators that name
+    // no position, and entries that cannot be read. Only snapshots acknowledge them.
     ORIGIN_UNKNOWN
 };
 
@@ -43,10 +43,12 @@ struct origins {
 
 // Returns a run with the origin of one entry, and without ordinals.
 struct origin_run origins_of_entry(struct origins *self, const struct broker_entry_facts *facts);
-// That entry is stored at this place.
+// Records that the entry of `run`, a result of origins_of_entry, is stored at this ordinal and
+// position.
 void origins_add(struct origins *self, struct origin_run run, uint64_t ordinal,
                  struct proto_ml_position position);
-// Returns the rest of the run that has the entry. False: it has to be read.
+// Sets `run` to the rest of the run that has the entry. Returns false if the entry has to be read
+// first.
 bool origins_find(struct origins *self, uint64_t ordinal, struct origin_run *run);
 // Reads the entry, and following ones that are not known. Does nothing while another read is under
 // way. It holds the topic.

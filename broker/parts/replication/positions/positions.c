@@ -1,4 +1,5 @@
-// The row: follows the subscriptions and new entries of a topic, and ticks.
+// The feature `positions`: follows the subscriptions and new entries of a topic, and runs the
+// periodic tick.
 #include <assert.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ struct append {
     size_t name_size;
 };
 
-// Returns NULL unless positions travel now.
+// Returns NULL unless the subscription's position is being replicated now.
 static struct positions *ready_of(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     bool is_ready = topic->settings.replicates && topic->state == BROKER_TOPIC_READY;
@@ -51,7 +52,8 @@ static void move_note(struct broker_subscription *subscription, bool goes_back) 
     if (goes_back) traveller_look(traveller_get(subscription));
     struct replication_group group = replication_group_load(subscription);
     int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
-    // A share group is moved by each acknowledgement, which must not change this number each time.
+    // A share group's time is rounded to seconds, so that not every acknowledgement changes the
+    // stored number.
     group.moved_ms = subscription->is_mirror ? now_ms : now_ms - now_ms % MS_PER_S;
     group.flags &= ~REPLICATION_GROUP_IS_COPY;
     if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
@@ -179,7 +181,7 @@ static void tick_fire(struct rt_timer *timer) {
 static void on_read(struct origins *origins, rt_err err) {
     struct positions *self = rt_container_of(origins, struct positions, origins);
     bool reports = !err && positions_have_partner(self);
-    // They take turns at going first, and so at reading.
+    // Reporter and intake take turns at going first, and so at reading.
     bool reports_first = reports && (self->reports_first = !self->reports_first);
     if (reports_first) (void)reporter_run(self);
     intake_read_ended(self, err);
@@ -208,7 +210,7 @@ void replication_positions_note_lost(struct broker_topic *topic) {
     }
 }
 
-// The lost report may have been a part of a repeat that is still going on.
+// Also restarts a repeat that is still in progress, since the lost report may have been part of it.
 void replication_positions_repeat_lost(struct broker_topic *topic) {
     if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
@@ -237,7 +239,8 @@ static struct rt_bytes partner_of(const struct broker_publish *publish) {
     return RT_BYTES(NULL, 0);
 }
 
-// Whether an entry of a transaction is void is known only later, so it is read then.
+// The origin of a transaction's entry is read later, since only then is it known whether the entry
+// is void.
 static void before_append(struct broker_part *part, struct broker_publish *publish,
                           struct broker_append *) {
     struct positions *self = rt_container_of(part, struct positions, part);
@@ -307,7 +310,7 @@ static void on_loss_stored(struct managed_op *op, rt_err err) {
     broker_topic_drop(topic);
 }
 
-// Replicators of other clusters are admitted only afterwards.
+// Stores a cursor with a new loss. Replicators of other clusters are admitted only afterwards.
 static void loss_store(struct positions *self, struct broker_subscription *cursor) {
     struct loss_flush *flush = RT_NEW(struct loss_flush);
     flush->positions = self;
@@ -316,7 +319,8 @@ static void loss_store(struct positions *self, struct broker_subscription *curso
     managed_cursor_flush(cursor->cursor, &flush->op, on_loss_stored);
 }
 
-// The next message of a restored cluster would hide what it has lost.
+// A loss is stored before the replicator is admitted, since the next message of a restored cluster
+// would hide it.
 bool broker_replication_admits(const struct broker_producer *producer,
                                struct proto_ml_position last, uint64_t latest_ms) {
     struct positions *self = positions_of(producer->topic);

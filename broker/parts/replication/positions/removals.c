@@ -11,8 +11,8 @@ bool replication_deletion_is_late(const struct broker_topic *topic, int64_t dele
            deleted_ms < offload_custody_adopted_ms(topic->topics->storage->offload);
 }
 
-// A removal that no report has named yet must not travel under the time of a later one. The time
-// changes in any case, since other clusters believe a time that they have heard before.
+// A removal that is not reported yet must not be reported with the time of a later one. The time
+// still has to change, since other clusters accept a time that they have heard before.
 void replication_removal_note(struct broker_subscription *queue, uint64_t ordinal) {
     const struct proto_ml_position former = replication_cursor_position(queue->cursor, REMOVED);
     const struct proto_ml_position last =
@@ -38,7 +38,7 @@ bool replication_removal_admit(struct broker_subscription *queue, int64_t remove
     return true;
 }
 
-// A later removal is judged by itself, after the report without a time.
+// A later removal is judged separately, after the report that has no time.
 void replication_removal_withhold(struct broker_subscription *queue, int64_t late_ms) {
     const struct proto_ml_position none = {-1, -1};
     struct replication_group group = replication_group_load(queue);
@@ -56,14 +56,15 @@ void replication_removal_withhold(struct broker_subscription *queue, int64_t lat
     }
     if (!traveller_find(queue)) return;
     traveller_repeat(traveller_find(queue));
-    // An idle queue has no other item, and the other cluster waits for a report without a removal.
+    // Reports the head without a time. An idle queue has no other item, and the other cluster waits
+    // for a report without a removal.
     struct report_item head = reporter_head(queue);
     head.subscription.moved_ms = 0;
     report_add(&positions_of(queue->topic)->report, &head);
 }
 
-// A queue with withheld entries tells no snapshots, and the other cluster lacked the messages when
-// they were first named. The new report lies behind them in the log.
+// Needed because a queue with withheld entries reports no snapshots, and the other cluster lacked
+// the messages when they were first named. The new report follows them in the log.
 void replication_removal_name_again(struct broker_topic *topic, uint64_t after) {
     if (!positions_of(topic)) return;
     for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {

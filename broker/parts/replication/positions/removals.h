@@ -12,14 +12,15 @@
 // That cluster may have been off the list and cleaned up, or a restore may be meant to undo it.
 bool replication_deletion_is_late(const struct broker_topic *topic, int64_t deleted_ms);
 
-// An operator removes the entries of the queue up to this ordinal.
+// Called when an operator removes the entries of the queue up to this ordinal.
 void replication_removal_note(struct broker_subscription *queue, uint64_t ordinal);
 // Whether a report that names this time counts. If it does, the time is noted as heard.
 bool replication_removal_admit(struct broker_subscription *queue, int64_t removed_ms);
-// Another cluster has ignored reports because of the removal at this time.
+// Withholds the removal of the time `late_ms`, because of which another cluster has ignored
+// reports.
 void replication_removal_withhold(struct broker_subscription *queue, int64_t late_ms);
-// A replicator sends the entries behind this ordinal again. A queue that withholds a removal tells
-// once more which of the later ones it has consumed.
+// Called when a replicator resends the entries after this ordinal. A queue that withholds a removal
+// reports again which of those it has consumed.
 void replication_removal_name_again(struct broker_topic *topic, uint64_t after);
 
 #endif

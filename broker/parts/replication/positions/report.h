@@ -24,8 +24,9 @@ enum report_kind {
     REPORT_RETRY,             // this entry has failed at its consumers
     REPORT_COMPLETE,          // nothing more is to be told about it now
     REPORT_DELETED,           // the group was deleted
-    // The later kinds are those of standby namespaces in release 0.4. They are read and skipped.
-    // This one says that the positions behind it cover messages which the sender never had.
+    // The kinds from here on are those of standby namespaces in release 0.4. They are read and
+    // skipped. REPORT_START says that the following positions cover messages which the sender never
+    // had.
     REPORT_START = 10,
     REPORT_KIND_END = 20
 };
@@ -33,7 +34,8 @@ enum report_kind {
 // The numbers are stored.
 enum report_class { REPORT_OF_PULSAR, REPORT_OF_MIRROR, REPORT_OF_SHARE_GROUP };
 
-// Which subscription of the same name is the same one (group_state.h). The numbers are stored.
+// Says which subscriptions of the same name in other clusters count as the same one
+// (group_state.h). The numbers are stored.
 enum report_kinship { REPORT_IS_OWN, REPORT_IS_COMMON };
 
 struct report_item {
@@ -68,9 +70,10 @@ struct report_reader {
     struct rt_reader reader;
     struct entry_origin last;
 };
-// RT_EUNSUPPORTED: the report has another version.
+// Fails with RT_EUNSUPPORTED if the report has another version.
 rt_err report_open(struct report_reader *reader, struct rt_bytes report);
-// The item borrows from the report. RT_ENOTFOUND: there are no more items. RT_EPROTO.
+// The item borrows from the report. Fails with RT_ENOTFOUND if there are no more items, and with
+// RT_EPROTO if the item is malformed.
 rt_err report_next(struct report_reader *reader, struct report_item *item);
 
 #endif

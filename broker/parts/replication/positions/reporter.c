@@ -8,8 +8,8 @@
 enum {
     NAMED_MAX = 10000,  // a subscription that has passed more entries looks for a snapshot
     NEAR = 1000,        // so many entries are read rather than searched for a snapshot
-    // So long after its last consumer a subscription still repeats its state. Later that could undo
-    // a seek in another cluster.
+    // For this long after its last consumer has left, a subscription still repeats its state. A
+    // later repeat could undo a seek in another cluster.
     ACTIVE_S = 120
 };
 
@@ -81,7 +81,8 @@ static bool run_find(struct telling *self, uint64_t ordinal, struct origin_run *
     return false;
 }
 
-// No consumer takes the markers behind a mirror's offset away, and a snapshot ends with one.
+// Moves a mirror past the markers that follow its offset. No consumer acknowledges them, and a
+// snapshot ends with one.
 static bool markers_pass(struct telling *self) {
     struct traveller *traveller = self->traveller;
     struct broker_subscription *mirror = traveller->subscription;
@@ -98,7 +99,7 @@ static bool markers_pass(struct telling *self) {
     return true;
 }
 
-// Counts the withheld entries as told. Returns false if there are none.
+// Counts the withheld entries as reported. Returns false if there are none.
 static bool withheld_pass(struct traveller *traveller) {
     const struct broker_subscription *subscription = traveller->subscription;
     const struct proto_ml_position last =
@@ -117,8 +118,8 @@ static bool snapshot_tell(struct telling *self) {
     uint64_t consumed = consumed_of(traveller->subscription);
     uint64_t covered,
         local = replicated_subscriptions_snapshot(snapshots, consumed, &marker, &covered);
-    // A cluster that lacks messages is believed only by names (lacks.h), so few new entries get
-    // them.
+    // Up to NAMED_MAX new entries are named even if a snapshot covers them: from a cluster that
+    // lacks messages, only named entries are accepted (lacks.h).
     uint64_t known = traveller->repeats ? traveller->repeated : traveller->told.done;
     bool is_far = consumed > known && consumed - known > NAMED_MAX;
     bool jumps = traveller->repeats || is_far;
@@ -141,7 +142,7 @@ static bool snapshot_tell(struct telling *self) {
     return !replicated_subscriptions_is_searching(snapshots);
 }
 
-// Returns the first entry at or behind `at` that is acknowledged and not told; 0: none.
+// Returns the first entry at or after `at` that is acknowledged and not reported, or 0.
 static uint64_t untold_next(const struct telling *self, uint64_t at) {
     const struct broker_acks *told = &self->traveller->told;
     do at = broker_acks_next_acked(self->acks, broker_acks_next_open(told, at));

@@ -1,4 +1,4 @@
-// The state of the row `positions` on a topic and its subscriptions. Private to this folder.
+// The state of the feature `positions` on a topic and its subscriptions. Private to this folder.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
 
@@ -13,7 +13,8 @@
 
 enum { REPORT_BYTES = 128 << 10 };  // a report of this size gets no further item
 
-// Of a subscription whose position travels, or for which one has arrived.
+// The state of a subscription whose position is reported to other clusters, or for which a report
+// has arrived.
 struct traveller {
     struct broker_note note;
     struct broker_subscription *subscription;
@@ -98,7 +99,7 @@ void positions_tick_later(struct positions *self);
 // Starts the commits that mirrors need. Returns whether any is needed or under way.
 bool positions_commit(struct positions *self);
 void traveller_commit_later(struct traveller *traveller, enum replication_commit commit);
-// Notes what the subscription has to tell since the last call.
+// Records what the subscription has to report since the last call.
 void traveller_look(struct traveller *self);
 void traveller_note_news(struct traveller *self);
 void traveller_repeat(struct traveller *self);
@@ -111,8 +112,7 @@ bool reporter_run(struct positions *self);
 struct report_item reporter_head(const struct broker_subscription *subscription);
 void reporter_send(struct positions *self);
 
-// intake.c
-// Takes a report that came from this cluster. The entries in front of it are stored.
+// intake.c Takes a report that came from `cluster`. The entries before it are stored.
 void intake_add(struct positions *positions, struct rt_bytes cluster, struct rt_bytes report);
 void intake_read_ended(struct positions *positions, rt_err err);
 void intake_close(struct positions *positions);

@@ -1,5 +1,5 @@
-// The state of each subscription whose position travels: what it has to tell, and the commits that
-// a mirror needs.
+// The state of each subscription whose position is replicated: what it has to report, and the
+// commits that a mirror needs.
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/replication/positions/state.h"
 #include "broker/parts/replication/replication.h"
@@ -16,7 +16,7 @@ enum report_class positions_class_of(const struct broker_subscription *subscript
     return replication_is_group(subscription) ? REPORT_OF_SHARE_GROUP : REPORT_OF_PULSAR;
 }
 
-// A replicator that rests connects again when a report is written.
+// A resting replicator counts, too, since it connects again when a report is written.
 bool positions_have_partner(struct positions *self) {
     bool is_connected = false, has_new = false, rests = false;
     for (struct broker_subscription *at = self->part.topic->cursors; at; at = at->hh.next) {
@@ -121,7 +121,7 @@ void traveller_note_news(struct traveller *self) {
     if (self->is_noted && replication_is_group(self->subscription)) partials_note(self);
 }
 
-// As in Pulsar, what an operator skips stays here, until a consumer goes on from there.
+// As in Pulsar, an operator's skip is not replicated until a consumer goes on from there.
 void traveller_look(struct traveller *self) {
     const struct broker_subscription *subscription = self->subscription;
     if (subscription->is_mirror) {

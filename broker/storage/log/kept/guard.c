@@ -48,7 +48,7 @@ static void root_read(struct broker_kept_guard *guard, meta_record_done_fn *done
                        done);
 }
 
-// The root is read again, since a log may have returned during the listing.
+// Reads the root again, since a deleted log may have been restored during the listing.
 static void on_listed(struct meta_record_op *op, rt_err err) {
     struct broker_kept_guard *guard = guard_of(op);
     if (err) list_forget(guard);
@@ -67,7 +67,8 @@ static void on_root(struct meta_record_op *op, rt_err err) {
         return guard->done(guard, guard->is_canceled || err != RT_ENOTFOUND);
     const bool has_returned = op->version != guard->returns;
     guard->returns = op->version;
-    // An outdated list is enough to spare, so deletions do not cause a listing for each ledger.
+    // An outdated list is enough to decide that a ledger is spared, so deletions do not cause a
+    // listing for each ledger.
     const bool spares = has_returned || is_listed(guard);
     if (spares || guard->is_listed || op->children_zxid == guard->listed_zxid)
         return guard->done(guard, spares);

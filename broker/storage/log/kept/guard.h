@@ -27,7 +27,8 @@ struct broker_kept_guard {         // zeroed at first
     broker_kept_guard_fn *done;
 };
 
-// Begins a sweep: forgets the list and reads the count of returns. `done` gets true after an error.
+// Begins a sweep: forgets the list and reads the count of restored logs. `done` gets true after an
+// error.
 void broker_kept_guard_begin(struct broker_kept_guard *guard, struct meta_records *records,
                              broker_kept_guard_fn *done);
 // `path` is that of a topic's record or of a cursor. `done` runs once, in a later turn.

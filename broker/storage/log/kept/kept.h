@@ -22,11 +22,12 @@
 #include "runtime/arena.h"
 #include "runtime/json/json.h"
 
-// Each return writes this record, so its version counts them.
+// Each restore of a deleted log writes this record, so its version counts the restores.
 #define BROKER_KEPT_ROOT "/deleted-topics"
 
-// Beyond the bytes, topics are purged early. A record counts with at least the minimum, so that the
-// count is reached only if deletions outrun the purges. Then no further log is kept.
+// Above BROKER_KEPT_RECORDS_BYTES_MAX, topics are purged early. A record counts as at least the
+// minimum size, so BROKER_KEPT_LOGS_MAX is reached only if deletions outrun the purges. Then no
+// further log is kept.
 enum {
     BROKER_KEPT_RECORDS_BYTES_MAX = 128 << 20,
     BROKER_KEPT_RECORD_BYTES_MIN = 2048,
@@ -39,7 +40,7 @@ enum broker_kept_content {
     BROKER_KEPT_OBJECTS = 'o'  // it also has offloaded ledgers or pages
 };
 
-// The name of a record, which has what most readers need.
+// The fields in a record's name, which are all that most readers need.
 struct broker_kept_name {
     uint64_t deleted_ms;
     uint64_t id;           // of the topic; its partitions share it
@@ -54,7 +55,7 @@ struct broker_kept_names {
     struct broker_kept_name *items;  // a topic's are adjacent, the latest first
     size_t count;
 };
-// Takes the children of BROKER_KEPT_ROOT, and skips those of another form.
+// Parses the names of the children of BROKER_KEPT_ROOT, and skips those of another form.
 struct broker_kept_names broker_kept_names_parse(const struct rt_bytes *children, size_t count,
                                                  struct rt_arena *arena);
 
@@ -67,7 +68,7 @@ struct broker_kept_topic {
 struct broker_kept_topic broker_kept_topic_at(struct broker_kept_names names, size_t first);
 
 json_t *broker_kept_encode(struct rt_bytes bytes);
-// A null result: the value is no text in Base64.
+// Decodes a Base64 string. Returns null bytes if the value is not one.
 struct rt_bytes broker_kept_decode(const json_t *value, struct rt_arena *arena);
 
 struct broker_kept_ledger {
@@ -76,11 +77,12 @@ struct broker_kept_ledger {
 };
 struct broker_kept_log {
     struct broker_log_record record;
-    // On the bookies: those of the record and of the cursors, and the compacted one.
+    // The ledgers on the bookies: those of the topic's record and of its cursors, and the compacted
+    // ledger.
     struct broker_kept_ledger *ledgers;
     size_t ledger_count;
 };
-// RT_ECORRUPT, also for a log that has returned.
+// Fails with RT_ECORRUPT if the record is invalid, and also if the log has been restored.
 rt_err broker_kept_log_read(const json_t *kept, struct rt_arena *arena,
                             struct broker_kept_log *log);
 bool broker_kept_has_objects(const struct proto_ml_info *info, bool has_pages);

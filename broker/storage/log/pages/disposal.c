@@ -5,8 +5,8 @@
 // the broker stops before, or if closing the topic has waited too long.
 #include "broker/storage/log/pages/internal.h"
 
-// A deletion that has begun outlasts the topic, and has its credentials. So as many begin at once
-// as memory permits.
+// A deletion that has begun outlives the topic, and keeps the topic's credentials. So as many begin
+// at once as memory permits.
 enum { BEGUN_MAX = 1 << 16, DRAIN_MAX_S = 5 };
 
 static void on_deleted(struct meta_record_op *op, rt_err err) {
@@ -35,7 +35,8 @@ void managed_pages_dispose(struct managed_ledger *ledger, const struct broker_di
             rt_buf_append(&ledger->pages->dropped, RT_BYTES(&dropped, sizeof(dropped)));
         else if (kept->id != page->id)
             record_delete(ledger, BROKER_PAGE_ROWS, page->id);
-        // The pages of a table follow each other, and the last one keeps it longest.
+        // The pages of a table are consecutive, so the table is deleted when its last page no
+        // longer uses it.
         bool ends_table = i + 1 == former->count || page[1].table != page->table;
         if (ends_table && (!kept || kept->table != page->table))
             record_delete(ledger, BROKER_PAGE_TABLE, page->table);
@@ -115,7 +116,8 @@ void managed_disposal_drain(struct managed_ledger *ledger,
     rt_timer_after(&self->timeout, DRAIN_MAX_S * RT_NS_PER_S);
 }
 
-// The namespace may be deleted next, and with it the credentials that the collector would need.
+// Starts the remaining deletions before it ends, since the namespace may be deleted next, and with
+// it the credentials that the collector would need.
 bool managed_disposal_end(struct managed_ledger *ledger) {
     struct managed_pages *self = ledger->pages;
     if (!self) return true;

@@ -41,7 +41,8 @@ void managed_pages_free(struct managed_ledger *ledger);  // nothing is under way
 // Whether a page of the directory has no block in memory.
 bool managed_tables_lack(const struct managed_ledger *ledger,
                          const struct broker_directory *directory);
-// Reads these blocks. Borrows the directory. RT_EUNREACHABLE, RT_ECANCELED.
+// Reads the blocks that are not in memory. Borrows the directory. May fail with RT_EUNREACHABLE or
+// RT_ECANCELED.
 void managed_tables_load(struct managed_ledger *ledger, const struct broker_directory *directory,
                          void (*loaded)(struct managed_ledger *ledger, rt_err err));
 void managed_tables_cancel(struct managed_ledger *ledger);
@@ -50,8 +51,8 @@ const struct broker_table_block *managed_block_of(const struct managed_ledger *l
                                                   const struct broker_page *page);
 // Adds the ledgers of the pages to the list of spans, as far as it lacks them.
 void managed_pages_list(struct managed_ledger *ledger, const struct broker_directory *directory);
-// Returns the page of an entry, with the ordinals in front of the page and of its last entry, and
-// unpacks no spans for that. NULL: the entry was in no page when the topic was loaded.
+// Returns the page of an entry, and sets the ordinal before the page and that of its last entry,
+// without unpacking spans. Returns NULL if the entry was in no page when the topic was loaded.
 const struct broker_page *managed_loaded_page_at(const struct managed_ledger *ledger,
                                                  uint64_t ordinal, uint64_t *before, uint64_t *end);
 // Returns NULL if thinning had dropped this ledger before the page was made.
@@ -81,8 +82,8 @@ void managed_draft_page_mark_gap(struct managed_draft *draft);
 void managed_pages_create(struct managed_ledger *ledger,
                           void (*created)(struct managed_ledger *ledger, rt_err err));
 
-// disposal.c
-// The topic's record has changed from `former` to `next`: deletes what only the first one names.
+// disposal.c Called when the topic's record has changed from `former` to `next`. Deletes what only
+// `former` names.
 void managed_pages_dispose(struct managed_ledger *ledger, const struct broker_directory *former,
                            const struct broker_directory *next);
 void managed_disposal_run(struct managed_ledger *ledger);  // to be called regularly

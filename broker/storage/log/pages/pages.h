@@ -19,12 +19,13 @@
 
 enum { BROKER_PAGE_LEDGERS = 1024, BROKER_PAGE_LEDGERS_MAX = 8192, BROKER_TABLE_PAGES_MAX = 64 };
 
-// A property of an offloaded ledger's driver that differs between the ledgers of one place.
+// A property of an offloaded ledger's driver. Its value differs between the ledgers of one storage
+// location.
 #define BROKER_PLACE_LEDGER_KEY "gemingaSourceLedger"
 
 // A property of a topic that has Kafka's offsets, and of its ledgers.
 #define BROKER_OFFSETS_KEY "geminga.offsets"
-// A property of a ledger behind which thinning has dropped the next one.
+// A property of a ledger whose successor was dropped by thinning.
 #define BROKER_BEFORE_GAP_KEY "geminga.beforeGap"
 
 // The Kafka offsets of a page (broker/parts/offsets).
@@ -49,7 +50,8 @@ struct broker_page {
     int64_t before_gap;  // the last ledger behind which thinning has dropped one; -1: none
     struct broker_page_offsets offsets;
     struct broker_page_times times;
-    // An encoded proto_ml_info with one row for each place that has offloaded ledgers of the page.
+    // An encoded proto_ml_info with one row for each storage location that has offloaded ledgers of
+    // the page.
     struct rt_bytes places;
 };
 
@@ -68,13 +70,16 @@ struct broker_log_record {
 };
 
 bool broker_record_has_pages(struct rt_bytes stored);
-// Decodes both forms, compressed or not; an empty record is valid. RT_ECORRUPT.
+// Decodes a record in either form, compressed or not; an empty record is valid. Fails with
+// RT_ECORRUPT.
 rt_err broker_record_decode(struct rt_bytes stored, struct rt_arena *arena,
                             struct broker_log_record *record);
-// Replaces the content of `stored`. `wanted` and record->compression: as broker_record_compress.
+// Encodes the record, replacing the content of `stored`. For `wanted` and record->compression see
+// broker_record_compress.
 void broker_record_encode(const struct broker_log_record *record,
                           const struct broker_record_codec *wanted, struct rt_buf *stored);
-// Completes a stored record in Pulsar's format. Changes nothing if the directory is empty.
+// Adds the page directory to a record that is stored in Pulsar's format. Changes nothing if the
+// directory is empty.
 void broker_record_add_directory(const struct broker_directory *directory, struct rt_buf *stored);
 // Returns the page between whose first and last ledger this id lies, or NULL.
 const struct broker_page *broker_directory_find(const struct broker_directory *directory,
@@ -107,8 +112,8 @@ bool broker_page_name_parse(struct rt_bytes child, enum broker_page_kind *kind, 
 
 // Replaces the content of `stored`.
 void broker_page_encode(const struct proto_ml_ledger *rows, size_t count, struct rt_buf *stored);
-// Returns the rows that are not trimmed. RT_ECORRUPT, also if they do not match the summary.
-// `page` NULL: all rows, of a page that no record names.
+// Decodes the rows that are not trimmed. Fails with RT_ECORRUPT if they are damaged or do not match
+// the summary. With `page` NULL, for a page that no record names, it decodes all rows.
 rt_err broker_page_decode(struct rt_bytes stored, const struct broker_page *page,
                           struct rt_arena *arena, struct proto_ml_info *rows);
 bool broker_place_is_same(const struct proto_ml_offload_driver *a,
@@ -121,7 +126,8 @@ struct broker_page broker_page_summarize(const struct proto_ml_ledger *rows, siz
 // never.
 size_t broker_page_due(const struct broker_log_record *record, size_t page_ledgers,
                        bool is_crowded);
-// A metadata service with a low limit gets smaller pages, so that twice their rows fit the record.
+// Returns the ledgers per page, reduced if the metadata service has a low size limit, so that the
+// rows of two pages fit into the record.
 size_t broker_page_ledgers_within(size_t page_ledgers, size_t size_max);
 // Whether a record of this size is crowded, if the metadata service stores at most size_max.
 static inline bool broker_record_is_crowded(size_t size, size_t size_max) {

@@ -13,7 +13,7 @@ static uint64_t id_new(const struct managed_ledger *ledger) {
                           (uint32_t)rt_random_u64(rt_loop_random(ledger->context->loop)));
 }
 
-// Makes the directory of the draft a copy with room for one more page.
+// Replaces the draft's directory by a copy with a free slot for one more page.
 static struct broker_page *directory_copy(struct managed_draft *draft) {
     struct broker_directory *directory = &draft->owner->work->directory;
     struct broker_page *pages = rt_arena_zero(draft->arena, directory->count + 1, sizeof(*pages));
@@ -56,7 +56,8 @@ size_t managed_paging_due(const struct managed_ledger *ledger) {
                            broker_record_is_crowded(info->size, size_max_of(ledger)));
 }
 
-// Gives the last page a table, which also replaces that of the pages before it if it has room.
+// Gives the last page a table. The new table also replaces that of the preceding pages if it can
+// hold their blocks.
 static void table_make(struct managed_draft *draft, struct broker_page *pages, size_t count) {
     struct managed_job_state *work = draft->owner->work;
     struct broker_table_block blocks[BROKER_TABLE_PAGES_MAX];
@@ -122,14 +123,15 @@ struct proto_ml_ledger *managed_draft_page_rows(struct managed_draft *draft,
         ledger->work->wanted = managed_ledger_page(ledger, page->last_ledger);
         return NULL;
     }
-    // The cache may drop the page before the draft is written.
+    // Copies the bytes, since the cache may drop the page before the draft is written.
     rt_err err = broker_page_decode(rt_arena_copy(draft->arena, managed_page_stored(ledger, page)),
                                     page, draft->arena, &rows);
     assert(!err);  // it was decoded before
     return (struct proto_ml_ledger *)rows.ledgers;
 }
 
-// The gap behind the last ledger of a page may be known to the directory only.
+// Replaces the summary of a page. Keeps a gap after its last ledger, which may be recorded only in
+// the directory.
 static void summary_set(struct managed_draft *draft, size_t index, struct broker_page page) {
     struct broker_page *former = &directory_copy(draft)[index];
     page.table = former->table;

@@ -40,7 +40,7 @@ struct proto_ml_info managed_ledger_places(const struct managed_ledger *ledger,
     struct proto_ml_info places = {0};
     struct rt_buf all = {0};
     if (!directory->count) return *info;
-    // Messages that follow each other decode as one with all their rows.
+    // Concatenated protobuf messages decode as one message with all their rows.
     for (size_t i = 0; i < directory->count; i++) {
         if (!i || !rt_bytes_equal(directory->pages[i].places, directory->pages[i - 1].places))
             rt_buf_append(&all, directory->pages[i].places);

@@ -8,14 +8,15 @@
 #include "broker/storage/log/managed.h"
 #include "broker/storage/log/pages/pages.h"
 
-// The pages in front of the ledgers of managed_ledger_stored.
+// Returns the directory of the pages, which precede the ledgers of managed_ledger_stored.
 const struct broker_directory *managed_ledger_directory(const struct managed_ledger *ledger);
 // Returns NULL if the ledger with this id is in no page.
 const struct broker_page *managed_ledger_page(const struct managed_ledger *ledger, int64_t id);
-// The ordinals in front of the page's first entry, and of its last entry.
+// Return the ordinal before the page's first entry, and the ordinal of its last entry.
 uint64_t managed_page_before(const struct managed_ledger *ledger, const struct broker_page *page);
 uint64_t managed_page_end(const struct managed_ledger *ledger, const struct broker_page *page);
-// Returns the rows of the record, behind one for each place where ledgers of pages are offloaded.
+// Returns the rows of the record, preceded by one row for each storage location of offloaded
+// ledgers in pages.
 struct proto_ml_info managed_ledger_places(const struct managed_ledger *ledger,
                                            struct rt_arena *arena);
 
@@ -25,8 +26,8 @@ const struct proto_ml_ledger *managed_ledger_row(const struct managed_ledger *le
 const struct proto_ml_ledger *managed_page_rows(const struct managed_ledger *ledger,
                                                 const struct broker_page *page);
 
-// Finds the ordinal of the last entry of the first ledgers that were closed before this time.
-// Returns NULL, or a page that is not in memory and has further ones.
+// Sets `ordinal` to the last entry of the leading ledgers that were closed before this time.
+// Returns NULL, or a page that is not in memory and has more such ledgers.
 const struct broker_page *managed_ledger_closed_before(const struct managed_ledger *ledger,
                                                        uint64_t time_ms, uint64_t *ordinal);
 
@@ -36,9 +37,9 @@ struct managed_page_fetch {
     managed_page_fetch_done_fn *done;  // private
     struct rt_list link;
 };
-// Reads a page that is not in memory. RT_OK: during `done` it is in memory, or the directory has
-// changed; the caller looks again. RT_EUNREACHABLE, RT_ECANCELED: nothing is known about its
-// ledgers.
+// Reads a page that is not in memory. With RT_OK, the page is in memory during `done`, or the
+// directory has changed; the caller looks it up again. With RT_EUNREACHABLE or RT_ECANCELED nothing
+// is known about its ledgers.
 void managed_page_fetch(struct managed_ledger *ledger, struct managed_page_fetch *fetch,
                         const struct broker_page *page, managed_page_fetch_done_fn *done);
 

@@ -62,7 +62,8 @@ void managed_block_add(struct managed_ledger *ledger, const struct broker_table_
     added->lines = rt_arena_copy(&self->arena, block->lines);
 }
 
-// Leaves the lines in self->lines. The block has a checksum, and has matched its page's summary.
+// Decodes a block into self->lines. That cannot fail: the block has a checksum, and has matched its
+// page's summary.
 static void lines_decode(struct managed_pages *self, const struct broker_table_block *block,
                          int64_t first_ledger, size_t count) {
     self->lines = rt_realloc(self->lines, count * sizeof(*self->lines));
@@ -139,7 +140,8 @@ const struct broker_page *managed_loaded_page_at(const struct managed_ledger *le
     return ordinal > *before ? page : NULL;
 }
 
-// The source of a shadow topic may have paged ledgers that the shadow topic has not seen closed.
+// Adds self->lines to the ledger list. The last ledger may grow, since the source of a shadow topic
+// may have paged ledgers that the shadow topic has not seen closed.
 static void lines_append(struct managed_pages *self) {
     struct broker_ledger_list *list = &self->owner->ledger_list;
     for (const struct broker_table_line *line = self->lines; line < self->lines + self->line_count;

@@ -6,7 +6,8 @@
 #include "broker/storage/log/pages/table.h"
 #include "proto/decimal.h"
 
-// The next owner may recover the newest ledgers, and drop the last one (managed_open.c).
+// The newest ledgers stay out of pages, since the next owner may recover them and drop the last one
+// (managed_open.c).
 enum { UNPAGED_LEDGERS = 2 };
 enum { SIZE_PER_PAGE_LEDGER = 1024 };
 
@@ -153,7 +154,8 @@ size_t broker_page_due(const struct broker_log_record *record, size_t page_ledge
     }
     if (is_crowded || !property_find(info->properties, info->property_count, BROKER_OFFSETS_KEY))
         return count;
-    // The last segment of a topic may still grow, or get a gap.
+    // Pages only ledgers with final offsets: the last segment of a topic may still grow, or get a
+    // gap.
     bool are_final =
         offsets_of(info->ledgers, count).are_known && segments_of(&info->ledgers[count]).size;
     return are_final ? count : 0;

@@ -20,7 +20,7 @@ struct broker_table_block {
 
 struct broker_table_block broker_block_make(const struct proto_ml_ledger *rows, size_t count,
                                             struct rt_arena *arena);
-// Whether the block has these many ledgers and entries from `first_ledger` on.
+// Whether the block has `count` ledgers and `entries` entries from `first_ledger` on.
 bool broker_block_matches(const struct broker_table_block *block, int64_t first_ledger,
                           uint64_t count, uint64_t entries);
 // Decodes the lines from `first_ledger` on, and returns their number, which is at most count_max.

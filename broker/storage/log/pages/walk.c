@@ -8,7 +8,8 @@ struct rt_bytes broker_record_name(struct rt_bytes path) {
     return rt_bytes_starts_with(path, topics) ? rt_bytes_skip(path, topics.size) : path;
 }
 
-// ROOT/TENANT/NAMESPACE/persistent/TOPIC, or with a cluster behind the tenant.
+// Whether the path is ROOT/TENANT/NAMESPACE/persistent/TOPIC, with or without a cluster after the
+// tenant.
 bool broker_record_is_topic(struct rt_bytes path) {
     unsigned depth = 0, domain = 0;
     for (size_t i = 0; i < path.size; i++) {
@@ -36,8 +37,9 @@ static void walk_end(struct broker_ledger_walk *walk, rt_err err) {
 static void record_read(struct broker_ledger_walk *walk);
 static void page_next(struct broker_ledger_walk *walk);
 
-// An owner deletes a page after it has written the record without it. So a page is lost only if it
-// is still missing after the record has named it again.
+// Rereads the record when a page is missing. An owner deletes a page after it has written the
+// record without it, so the page is lost only if the reread record names it and it is still
+// missing.
 static void page_missed(struct broker_ledger_walk *walk, const struct broker_page *page) {
     if (walk->has_missed && walk->missed == page->id) return walk_end(walk, RT_ECORRUPT);
     walk->has_missed = true;

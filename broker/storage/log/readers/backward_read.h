@@ -10,11 +10,11 @@
 enum { MANAGED_BACKWARD_COUNT_MAX = 256 };
 
 struct managed_backward_read;
-// `entry` is NULL after an error, which is that of a read of this entry alone. It is valid until
-// the next call for `self`.
+// `entry` is valid until the next call for `self`. It is NULL after an error, which always comes
+// from a read of this entry alone.
 typedef void managed_backward_done_fn(struct managed_backward_read *self,
                                       const struct managed_entry *entry, rt_err err);
-// Zero is ready for use.
+// A zeroed struct is ready for use.
 struct managed_backward_read {
     uint64_t ordinal;          // that was asked for
     struct managed_scan scan;  // private from here

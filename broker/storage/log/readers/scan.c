@@ -79,8 +79,8 @@ static void gap_deliver(struct managed_scan *scan, struct managed_gap gap) {
     scan_end(scan, gap.cause);
 }
 
-// A read of several entries may have failed for a later one. So a gap counts only when a read of
-// its first entry alone has shown it. Reads stay single until one succeeds.
+// Handles a failed read. A read of several entries may have failed on a later one, so a gap counts
+// only when a read of its first entry alone has shown it. Reads stay single until one succeeds.
 static void failure_handle(struct managed_scan *scan, rt_err err) {
     const enum managed_outcome outcome = outcome_of(&scan->read, err);
     const uint64_t last = outcome == MANAGED_GONE ? scan->read.gone : scan->read.first;

@@ -10,7 +10,7 @@
 
 #include "broker/storage/log/managed.h"
 
-// As the last ordinal of a range: the end of the log, with the entries that are appended meanwhile.
+// Pass this as `last` to scan to the end of the log, including entries that are appended meanwhile.
 #define MANAGED_SCAN_END UINT64_MAX
 
 struct managed_gap {
@@ -28,8 +28,8 @@ struct managed_scan_calls {
     // Returns true to skip the gap. Otherwise the scan ends before the gap, with the cause as its
     // error. NULL: skips only gaps with the cause RT_ENOTFOUND.
     bool (*on_gap)(struct managed_scan *scan, struct managed_gap gap);
-    // Asked before each read and each other call. If true, for example because the topic is
-    // closing, the scan ends with RT_ECANCELED once no read is in flight. May be NULL.
+    // Called before each read and each other callback. If it returns true, for example because the
+    // topic is closing, the scan ends with RT_ECANCELED once no read is in flight. May be NULL.
     bool (*is_canceled)(struct managed_scan *scan);
     // Runs once, after managed_scan_start has returned. It may free the scan or start it again.
     void (*on_done)(struct managed_scan *scan, rt_err err);

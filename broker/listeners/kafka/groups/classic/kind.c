@@ -18,7 +18,7 @@ struct classic_state {
     size_t stored_bytes;
     bool holds_group;  // for its invitations
 
-    // The subscriptions of all members, ascending, as of this number of changes.
+    // The sorted subscriptions of all members, cached when the change count was `topics_changes`.
     struct rt_buf topics;
     uint64_t topics_changes;
     bool are_topics_known;
@@ -76,8 +76,8 @@ static void members_list(const struct kafka_classic *classic, struct kafka_reque
     }
 }
 
-// A static leader that returns must not assign, since a stable group would ignore that. Before it
-// could be told so, it was shown its former id as the leader's.
+// A static leader that returns must not assign, since a stable group would ignore that. Versions
+// without `skip_assignment` are shown its former id as the leader's instead.
 static void on_joined(struct kafka_classic *classic, void *request, int16_t error,
                       const struct kafka_classic_member *member) {
     struct kafka_group_call *call = request;
@@ -147,7 +147,8 @@ static void classic_start(struct coord_group *group) {
     kafka_classic_changed(group);
 }
 
-// A coordinator that serves has the state of its own records already, except after a conversion.
+// A running coordinator already has the state of the records that it wrote, except after a
+// conversion.
 static rt_err classic_apply(struct coord_group *group, const struct broker_record *record) {
     struct classic_state *self = group->state;
     self->stored_bytes = record->value.size;

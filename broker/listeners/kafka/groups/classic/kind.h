@@ -12,7 +12,7 @@ extern const struct coord_group_kind kafka_classic_kind;
 
 struct kafka_classic *kafka_classic_of(const struct coord_group *group);  // NULL: it is not classic
 void kafka_classic_changed(struct coord_group *group);  // follows each use of the rules
-// Stops or resumes the time of a stable group, while its conversion is being stored.
+// Pauses or resumes the timeouts of a stable group while its conversion is being stored.
 void kafka_classic_pause(struct coord_group *group, bool is_paused);
 // Returns a copy of the member's instance id for a response, which is null if it has none.
 struct rt_bytes kafka_classic_instance_id(const struct kafka_classic_member *member,

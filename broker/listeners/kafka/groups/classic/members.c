@@ -77,7 +77,7 @@ struct rt_bytes kafka_classic_vote(struct kafka_classic *group) {
         struct kafka_classic_support *choice = first_shared_protocol(group, &member->profile);
         assert(choice);
         choice->votes++;
-        // A tie keeps the protocol, so that the order of members causes no rebalance.
+        // On a tie the current protocol wins, so that the order of members causes no rebalance.
         bool is_current = rt_bytes_equal(RT_BYTES(choice->name, choice->hh.keylen),
                                          rt_buf_bytes(&group->protocol));
         if (!winner || choice->votes + is_current > winner->votes) winner = choice;

@@ -4,7 +4,8 @@
 
 #include "proto/kafka/errors.h"
 
-// Checks walk all members, so sessions that end close together are ended by one check.
+// The least time between checks. A check walks all members, so sessions that expire close together
+// share one.
 enum { EXPIRY_GAP_MS = 50 };
 
 // SESSIONS AND HELD REQUESTS
@@ -27,8 +28,7 @@ static void member_hold(struct kafka_classic *group, struct kafka_classic_member
     group->held_count++;
 }
 
-// Answers the member's held request, if any: a SyncGroup while the group completes, else a
-// JoinGroup.
+// Answers the member's held request, if any: a SyncGroup in the state COMPLETING, else a JoinGroup.
 static void member_release(struct kafka_classic *group, struct kafka_classic_member *member,
                            int16_t error, uint64_t now_ms) {
     void *request = member->request;
@@ -228,8 +228,8 @@ static void member_await_generation(struct kafka_classic *group,
     joining_end_if_complete(group, now_ms);
 }
 
-// A static member has restarted. In a stable group it keeps its assignment, and its new id is
-// stored first: a later coordinator would fence it otherwise.
+// Handles a static member that has restarted. In a stable group it keeps its assignment, and its
+// new id is stored first: a later coordinator would fence it otherwise.
 static void instance_return(struct kafka_classic *group,
                             const struct kafka_classic_profile *profile, void *request,
                             uint64_t now_ms) {

@@ -7,7 +7,7 @@
 
 #include "broker/listeners/kafka/groups/classic/members.h"
 
-// None of them may call a function of this header. `member` is NULL with an error.
+// These callbacks must not call a function of this header. On an error `member` is NULL.
 struct kafka_classic_events {
     void (*joined)(struct kafka_classic *group, void *request, int16_t error,
                    const struct kafka_classic_member *member);
@@ -47,14 +47,14 @@ int16_t kafka_classic_join(struct kafka_classic *group, const struct kafka_class
                            void *request, uint64_t now_ms);
 int16_t kafka_classic_sync(struct kafka_classic *group, const struct kafka_classic_sync *sync,
                            void *request, uint64_t now_ms);
-// The request that this member has held gets no event.
+// Forgets the member's held request, which then gets no event.
 void kafka_classic_withdraw(struct kafka_classic *group, struct rt_bytes id);
 int16_t kafka_classic_heartbeat(struct kafka_classic *group,
                                 const struct kafka_classic_sender *sender, uint64_t now_ms);
 int16_t kafka_classic_check_commit(struct kafka_classic *group,
                                    const struct kafka_classic_sender *sender, bool is_transactional,
                                    uint64_t now_ms);
-// A static member may be named without its id. kafka_classic_advance() follows the last of them.
+// A static member may be named without its id. Call kafka_classic_advance() after the last leave.
 int16_t kafka_classic_leave(struct kafka_classic *group, const struct kafka_classic_sender *sender,
                             uint64_t now_ms);
 

@@ -14,14 +14,16 @@ static int16_t member_error(int16_t error) {
                                                              : error;
 }
 
-// Returns NULL unless the group is of another kind, which serves these requests.
+// Returns the handlers of another kind of group that has members and serves classic requests, or
+// NULL.
 static const struct kafka_classic_calls *host_of(const struct coord_group *group) {
     return coord_group_has_members(group) ? kafka_kind_calls(group->kind)->classic_calls : NULL;
 }
 
 // JOINGROUP
 
-// Assignors sort members by their ids, and tools show them, so they begin as in Kafka.
+// Member ids begin with the same prefix as in Kafka, since assignors sort by them and tools show
+// them.
 static struct rt_bytes member_id_new(struct kafka_group_call *call, struct rt_bytes prefix) {
     uint16_t words[8];
     rt_machine_entropy(rt_loop_machine(call->group->groups->loop), words, sizeof(words));
@@ -131,7 +133,8 @@ static void sync_run(struct kafka_group_call *call) {
                                                  body->assignments[i].assignment};
         bytes += shares[i].assignment.size;
     }
-    // In a namespace without room, members that were admitted still get assignments of usual size.
+    // Even in a namespace without free memory, admitted members still get assignments of usual
+    // size.
     if (bytes > classic->bytes && !coord_group_has_room(group, bytes))
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_MAX_SIZE_REACHED);
     const struct kafka_classic_sync sync = {
@@ -212,8 +215,8 @@ static void members_leave(struct kafka_classic *classic, struct kafka_request *r
     kafka_classic_advance(classic, now_ms);
 }
 
-// The last member is answered when the empty group is stored, or the next coordinator would wait
-// for it.
+// The last member to leave is answered only once the empty group is stored; otherwise the next
+// coordinator would wait for it.
 static void leave_run(struct kafka_group_call *call) {
     struct kafka_classic *classic = kafka_classic_of(call->group), empty = {0};
     if (host_of(call->group)) return host_of(call->group)->leave(call);

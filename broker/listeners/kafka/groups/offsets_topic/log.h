@@ -19,7 +19,7 @@ struct kafka_offsets_log {
 void kafka_offsets_log_init(struct kafka_offsets_log *log, int64_t start);
 void kafka_offsets_log_fini(struct kafka_offsets_log *log);
 
-// `value` is the struct of the key's type. NULL: a tombstone, unless the log lacks the key.
+// `value` is the struct of the key's type. NULL adds a tombstone, unless the log lacks the key.
 void kafka_offsets_log_put(struct kafka_offsets_log *log, struct kafka_shown_key key,
                            const void *value);
 void kafka_offsets_log_drop_tombstones(struct kafka_offsets_log *log, int64_t before_ms);
@@ -28,8 +28,8 @@ void kafka_offsets_log_drop_tombstones(struct kafka_offsets_log *log, int64_t be
 // `takes_large`. Returns false if there is no such record, whatever its size.
 bool kafka_offsets_log_read(const struct kafka_offsets_log *log, int64_t offset, size_t bytes_max,
                             bool takes_large, struct rt_buf *out);
-// Returns the offset of the first record with at least this timestamp, and sets that; INT64_MAX
-// stands for the largest. Both are -1 if there is none.
+// Returns the offset of the first record at or after `*timestamp`, and sets `*timestamp` to that
+// record's. INT64_MAX stands for the largest. Both results are -1 if there is none.
 int64_t kafka_offsets_log_find_time(const struct kafka_offsets_log *log, int64_t *timestamp);
 
 #endif

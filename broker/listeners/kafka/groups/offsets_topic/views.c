@@ -9,8 +9,8 @@
 
 enum {
     KEPT_MS = 600000,  // a view without a reader, and a tombstone
-    // The offsets of a machine begin at its epoch, shifted left. They last for three years of
-    // 10,000 commits in a second.
+    // A machine's offsets begin at its epoch, shifted left by these bits. That is enough for three
+    // years at 10,000 commits a second.
     OFFSET_BITS = 40,
     EPOCH_MASK = (1 << (62 - OFFSET_BITS)) - 1
 };
@@ -167,7 +167,8 @@ static void question_answer(struct kafka_offsets_read *read, const struct kafka_
     answer->offset = kafka_offsets_log_find_time(log, &answer->timestamp);
 }
 
-// An offset below the start is of an earlier log. Clients such as sarama would stop at an error.
+// An offset below the start belongs to an earlier log. It is accepted, since clients such as sarama
+// would stop at an error.
 static void records_read(struct kafka_offsets_read *read, const struct kafka_offsets_log *log) {
     int64_t offset = read->question.value;
     read->answer.offset = offset;
